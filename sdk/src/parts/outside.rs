@@ -5,7 +5,7 @@
 use crate::prelude::*;
 pub use arcus_contract::outside::PROGRAM;
 use arcus_contract::outside::USED;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 probes! {
     /// What one node knows. `offer`: that of the storage.
@@ -21,43 +21,46 @@ impl Leftover {
     /// Adds the steps `unblock`, which the first mount at `path` must wait for. `installed`: the steps that [`PROGRAM`] needs.
     pub fn plan(
         &self,
+        offer: &StorageOffer,
         node: &Node,
         path: &str,
         installed: &[Planned],
         plan: &mut Plan,
     ) -> Vec<Planned> {
-        let routes: Observed<Vec<_>> = self.routes.iter().cloned().collect();
-        let (Known(mounts), Known(used), Known(routes)) = (&self.mounts, &self.used, routes) else {
-            let later = plan.deferred("unblock", node, "it answers", &["command", "wait"]);
-            return vec![later.after(installed)];
-        };
         // From the first mount on, only the agent knows whether a fence may end.
-        if mounts.iter().any(|it| it.target == path) {
+        if matches!(&self.mounts, Known(all) if all.iter().any(|it| it.target == path)) {
             return Vec::new();
         }
-        let mut addresses = BTreeSet::from_iter(routes.iter().filter_map(source));
-        addresses.insert(node.address.clone());
-        let step = |address: String| {
-            let list = [probe::query("blocked", []).on(node)];
-            let step = match used {
-                None => {
+        // A step has the name of a server: that is known before the node answers, and its own address is not.
+        let hosts = offer.servers.iter().map(|(host, _)| host.as_str());
+        let step = |(server, route): (&str, &Observed<Output>)| {
+            let probes = [probe::query("blocked", []), probe::query("route", [server])];
+            let probes = probes.map(|it| it.on(node));
+            let address = route.known().and_then(source);
+            let step = match (&self.used, address) {
+                (Known(None), Some(address)) => {
                     let expect = format!("the storage accepts {address}");
                     let remove = plan.command("unblock", node, [PROGRAM, "remove", &address]);
-                    remove.until(list, expect, 30)
+                    remove.until(probes, expect, 30)
                 }
                 // An old pod could still write.
-                Some(_) => {
-                    let expect = format!(
-                        "the storage accepts {address}; if not, reboot {}",
-                        node.name
-                    );
-                    plan.wait("unblock", node, list, &expect, 30)
+                (Known(Some(_)), Some(address)) => {
+                    let name = &node.name;
+                    let expect = format!("the storage accepts {address}; if not, reboot {name}");
+                    plan.wait("unblock", node, probes, &expect, 30)
+                }
+                _ => {
+                    let until = format!("it has a route to {server}");
+                    plan.deferred("unblock", node, &until, &["command", "wait"])
                 }
             };
-            let title = format!("lift an old fence of {address}, if there is one");
-            (step.of(format!("{address}@{}", node.name)).title(title)).after(installed)
+            let title = format!("lift an old fence of the node at {server}, if there is one");
+            (step.of(format!("{server}@{}", node.name)).title(title))
+                .known(&self.mounts)
+                .after(installed)
         };
-        addresses.into_iter().map(step).collect()
+        let routes = BTreeMap::from_iter(hosts.zip(&self.routes));
+        routes.into_iter().map(step).collect()
     }
 }
 
@@ -70,7 +73,9 @@ fn source(route: &Output) -> Option<String> {
 
 /// Evaluates `unblock`.
 pub fn is_lifted<C>(_: &Cluster<C>, case: &Case<'_>) -> GoalResult {
-    let address = case.subject().split('@').next().unwrap_or_default();
+    let Some(address) = source(case.query("route")?) else {
+        return unmet("the node has no route to the storage");
+    };
     let list = case.query("blocked")?;
     if !list.is_ok() {
         let said = String::from_utf8_lossy(&list.stderr);

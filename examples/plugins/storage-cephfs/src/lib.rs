@@ -78,7 +78,8 @@ impl Plugin for Ceph {
         let seen = cluster.ask_each(nodes.iter().copied(), Leftover::ask(&offer));
         for node in nodes {
             let mut before = install(&cluster.config, node, plan);
-            before.extend(seen.of(node).plan(node, &shared.path, &before, plan));
+            let leftover = seen.of(node);
+            before.extend(leftover.plan(&offer, node, &shared.path, &before, plan));
             let ready = plan
                 .join("client", node, &before)
                 .provides(milestone::STORAGE_READY)
