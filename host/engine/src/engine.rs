@@ -163,7 +163,9 @@ impl Engine {
         let planner = self.planner();
         let evaluated = planner.evaluate_plan(&PlanMode::Plan).await?;
         let mut all = planner.preview(&evaluated, PlanMode::Plan).await.refused;
-        all.extend(missing_secrets(&self.site, &evaluated));
+        all.extend(missing_secrets(&self.site, &evaluated, |it| {
+            !it.state.is_over()
+        }));
         Ok(all)
     }
 

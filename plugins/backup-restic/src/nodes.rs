@@ -4,26 +4,14 @@ use crate::config::{Config, FOLDER, PROGRAM, WANTED};
 use crate::status::{Installed, Kind};
 use crate::{program, volumes};
 use arcus_sdk::FileSpec;
-use arcus_sdk::copies::{self, Copies};
+use arcus_sdk::copies::{Given, Written, secret_file};
 use arcus_sdk::prelude::*;
 use arcus_sdk::timer::Hourly;
 
 /// With the password, a node can read all keys of the cluster. So only this many workers get it.
 const MAX_WORKERS: usize = 2;
-/// The names of [`Savers::wanted`], as steps and as secrets.
-const NAMES: [&str; 3] = ["settings", "backup-password", "repository-password"];
-
-fn record(path: &str) -> String {
-    format!("{path}.replaced")
-}
 
 probes! {
-    /// One of the files of [`Savers::wanted`].
-    pub struct Written(wanted: File) {
-        copy: copies::Stored = copies::Stored::ask(&wanted.path, &record(&wanted.path)),
-        matches: Observed<FileMatch> = probe::file_is(wanted),
-    }
-
     /// What a node still has if it has saved backups.
     pub struct Leftovers(savers: &Savers<'_>) {
         unit: Observed<Option<ServiceFact>> = probe::service(savers.timer().unit()),
@@ -148,22 +136,17 @@ impl<'a> Savers<'a> {
         file(format!("{WANTED}/settings")).content(text).mode(0o600)
     }
 
-    /// The settings, the password of the backups and, with a user, that of the repository.
+    /// Name and path of the password of the backups and, with a user, of that of the repository.
+    fn secrets(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let login = (self.cluster.config.user.as_ref()).map(|_| ("repository-password", "login"));
+        let all = [("backup-password", "password")].into_iter().chain(login);
+        all.map(|(name, file)| (name, format!("{WANTED}/{file}")))
+    }
+
+    /// The files with the settings and the passwords.
     pub fn wanted(&self, node: &Node) -> Vec<FileSpec> {
-        let of = |path: &str, name: &str| {
-            file(format!("{WANTED}/{path}"))
-                .content(vec![Piece::Secret(name.into())])
-                .mode(0o600)
-        };
-        let mut all = vec![self.settings(node), of("password", "backup-password")];
-        all.extend(
-            self.cluster
-                .config
-                .user
-                .as_ref()
-                .map(|_| of("login", "repository-password")),
-        );
-        all
+        let secrets = self.secrets().map(|(name, path)| secret_file(name, path));
+        [self.settings(node)].into_iter().chain(secrets).collect()
     }
 
     pub fn authority(&self) -> Option<FileSpec> {
@@ -177,9 +160,8 @@ impl<'a> Savers<'a> {
 
     /// The facts for [`Savers::install`].
     pub fn written(&self, nodes: Vec<&Node>) -> Survey<PerNode<Vec<Written>>> {
-        survey::each_of(nodes, |node| {
-            let wanted = self.wanted(node).into_iter();
-            Vec::from_iter(wanted.map(|it| Written::ask(it.into())))
+        survey::each_of(nodes, |_| {
+            Vec::from_iter(self.secrets().map(|(name, path)| Written::ask(name, &path)))
         })
     }
 
@@ -207,37 +189,23 @@ impl<'a> Savers<'a> {
             Some(copy) => plan.file("authority", node, copy).after([&folder]),
             None => plan.absent("no-authority", node, format!("{WANTED}/authority")),
         });
-        for (place, (name, mut wanted)) in NAMES.into_iter().zip(self.wanted(node)).enumerate() {
-            let found = &seen.of(node)[place];
-            let (path, all) = (File::from(wanted.clone()).path, self.all().into_iter());
-            let copies = all.filter_map(|it| Some((it, &seen.get(&it.name)?[place].copy)));
-            let copies = Copies(copies.collect());
-            let (verb, paths) = (format!("replaced-{name}"), (&*path, &*record(&path)));
-            let recorded = match name {
-                "settings" => None,
-                _ => copies.plan_record(&verb, node, paths, &found.matches, plan),
-            };
-            if matches!(&found.matches, Unknown(why) if why.code == "file.content-unknown") {
-                let holder = copies.holder(name)?.ok_or_else(|| {
-                    let help =
-                        format!("add `--secret {name}=prompt`, or `--secret {name}=file:PATH`");
-                    let message = format!("{} needs the secret `{name}`", node.name);
-                    let found = problem("backup.no-password", message).help(help);
-                    match name {
-                        "repository-password" => found.at("/user"),
-                        _ => found,
-                    }
-                })?;
-                if copies.is_current(node) {
-                    continue;
-                }
-                wanted = file(&path).from_node(holder, &path).mode(0o600);
+        let settings = plan.file("settings", node, self.settings(node));
+        steps.push(settings.after([&folder]));
+        for (place, (name, path)) in self.secrets().enumerate() {
+            let all = self.all().into_iter();
+            let nodes = all.filter_map(|it| Some((it, seen.get(&it.name)?[place].clone())));
+            let (path, nodes) = (&path, nodes.collect());
+            let given = Given { name, path, nodes };
+            if given.is_missing(node) {
+                let help = format!("add `--secret {name}=prompt`, or `--secret {name}=file:PATH`");
+                let message = format!("{} needs the secret `{name}`", node.name);
+                let found = problem("backup.no-password", message).help(help);
+                return Err(match name {
+                    "repository-password" => found.at("/user"),
+                    _ => found,
+                });
             }
-            steps.push(
-                plan.file(name, node, wanted)
-                    .after([&folder])
-                    .after(&recorded),
-            );
+            steps.extend(given.plan(node, &folder, plan)?);
         }
         if self.cluster.config.user.is_none() {
             steps.push(plan.absent("no-login", node, format!("{WANTED}/login")));

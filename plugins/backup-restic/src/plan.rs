@@ -1,9 +1,10 @@
 //! Installs restic, opens the repository, saves the first backups and starts the timers.
 
 use crate::config::{Config, EARLIER, PROGRAM, TRANSFER_S};
-use crate::nodes::{Leftovers, Savers, Written};
+use crate::nodes::{Leftovers, Savers};
 use crate::status::{self, Kind, Status};
 use crate::{losses, program};
+use arcus_sdk::copies::Written;
 use arcus_sdk::prelude::*;
 
 survey! {

@@ -6,6 +6,7 @@ use crate::Plugin;
 use arcus_contract::actions::{Action, Mount, Step};
 use arcus_contract::checks::{Check, Drill, Outcome};
 use arcus_contract::facts::FileUser;
+use arcus_plan::manifest::Secret;
 use arcus_plan::status::StepStatus;
 use std::collections::BTreeSet;
 
@@ -27,7 +28,7 @@ fn assert_done<P: Subject>(lab: &Lab<P>, report: &Report, when: &str) {
     );
 }
 
-/// After apply, the plan is empty, whichever node is the fastest.
+/// After apply, the plan is empty, whichever node is the fastest, and also without the operator's secrets.
 pub fn apply_then_plan_is_empty<P: Subject>(fixture: impl Fn() -> Fixture) {
     let nodes = fixture().world.nodes;
     for fastest in nodes.iter().rev().map(Some).chain([None]) {
@@ -45,6 +46,27 @@ pub fn apply_then_plan_is_empty<P: Subject>(fixture: impl Fn() -> Fixture) {
             lab.name()
         );
         assert_current(&lab, steps, &when);
+        assert_given_once(&mut lab);
+    }
+}
+
+/// Checks that the operator need not give a secret to each later command.
+fn assert_given_once<P: Subject>(lab: &mut Lab<P>) {
+    let open = |lab: &Lab<P>| match lab.changes() {
+        Ok(it) => Vec::from_iter(it.steps.into_iter().map(|step| step.id)),
+        Err(trouble) => vec![trouble.to_string()],
+    };
+    let before = open(lab);
+    for (name, secret) in lab.fixture().manifest.permissions.secrets.clone() {
+        if matches!(secret, Secret::Operator { .. }) {
+            lab.fixture().secrets.remove(&name);
+            let after = open(lab);
+            assert!(
+                after == before,
+                "{} needs the secret `{name}` again after apply, for {after:?}; `copies::Given` keeps it on the nodes",
+                lab.name()
+            );
+        }
     }
 }
 

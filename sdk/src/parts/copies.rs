@@ -3,6 +3,7 @@
 //! Neither the majority nor a file's time shows which copy is right: a run can end after its first node, and a machine
 //! can return from an old snapshot. So the operator decides, unless Arcus has [recorded](Copies) that it replaced a value.
 
+use crate::FileSpec;
 use crate::prelude::*;
 
 /// Where the right value comes from if the copies differ.
@@ -54,9 +55,99 @@ pub fn holder<'n, 'f>(
 
 crate::probes! {
     /// One node's copy of a secret. `record`: a secret path, for the value that a node which was away still has.
+    #[derive(Clone)]
     pub struct Stored(path: &str, record: &str) {
         file: Observed<Option<FileFact>> = probe::file(path),
         replaced: Observed<Option<FileFact>> = probe::file(record),
+    }
+
+    /// One node's answers for [`Given`].
+    #[derive(Clone)]
+    pub struct Written(name: &str, path: &str) {
+        copy: Stored = Stored::ask(path, &record(path)),
+        matches: Observed<FileMatch> = probe::file_is(secret_file(name, path)),
+    }
+}
+
+fn record(path: &str) -> String {
+    format!("{path}.replaced")
+}
+
+/// A file that has nothing but a secret of the operator. Its path, also with the ending `.replaced`, must be in `permissions.secret`.
+pub fn secret_file(name: &str, path: impl Into<String>) -> FileSpec {
+    let content = vec![Piece::Secret(name.into())];
+    file(path).content(content).mode(0o600)
+}
+
+/// A secret that the operator gives only once. After that, each node keeps its [`secret_file`], and a new node gets a copy.
+pub struct Given<'a> {
+    /// Of the secret. It is also the verb of the steps.
+    pub name: &'a str,
+    /// Of its file.
+    pub path: &'a str,
+    /// All nodes that can have it.
+    pub nodes: Vec<(&'a Node, Written)>,
+}
+
+impl<'a> Given<'a> {
+    /// Asks the nodes for their copies.
+    pub fn ask<C>(cluster: &Cluster<C>, nodes: &[&'a Node], name: &'a str, path: &'a str) -> Self {
+        let seen = cluster.ask_each(nodes.iter().copied(), Written::ask(name, path));
+        let nodes = Vec::from_iter(nodes.iter().map(|it| (*it, seen.of(it).clone())));
+        Self { name, path, nodes }
+    }
+
+    fn copies(&self) -> Copies<'_> {
+        Copies(Vec::from_iter(
+            self.nodes.iter().map(|it| (it.0, &it.1.copy)),
+        ))
+    }
+
+    fn compared(&self, node: &Node) -> Option<&Observed<FileMatch>> {
+        Some(
+            &self
+                .nodes
+                .iter()
+                .find(|it| it.0.name == node.name)?
+                .1
+                .matches,
+        )
+    }
+
+    fn is_left_out(&self, node: &Node) -> bool {
+        matches!(self.compared(node), Some(Unknown(why)) if why.code == "file.content-unknown")
+    }
+
+    /// Whether the node can get it neither from the operator nor from another node. `arcus apply` then asks for it.
+    pub fn is_missing(&self, node: &Node) -> bool {
+        self.is_left_out(node) && matches!(self.copies().holder(self.name), Ok(None))
+    }
+
+    /// Adds the step that writes the file, unless the node keeps its copy. `folder`: the step that creates its folder.
+    ///
+    /// # Errors
+    /// As [`holder`].
+    pub fn plan(
+        &self,
+        node: &Node,
+        folder: &Planned,
+        plan: &mut Plan,
+    ) -> Result<Option<Planned>, Problem> {
+        let (name, path, copies) = (self.name, self.path, self.copies());
+        let (verb, paths) = (format!("replaced-{name}"), (path, &*record(path)));
+        let recorded =
+            (self.compared(node)).and_then(|it| copies.plan_record(&verb, node, paths, it, plan));
+        let mut wanted = secret_file(name, path);
+        if self.is_left_out(node)
+            && let Some(holder) = copies.holder(name)?
+        {
+            if copies.is_current(node) {
+                return Ok(None);
+            }
+            wanted = file(path).from_node(holder, path).mode(0o600);
+        }
+        let step = plan.file(name, node, wanted);
+        Ok(Some(step.after([folder]).after(&recorded)))
     }
 }
 

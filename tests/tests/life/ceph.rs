@@ -81,9 +81,7 @@ pub fn start(world: &World, checkout: &Checkout<'_>) -> Result<()> {
 
 /// The options that give Arcus the two keys, each after a blank.
 pub fn keys(world: &World) -> Result<String> {
-    let Ok(server) = server(world) else {
-        return Ok(String::new());
-    };
+    let server = server(world)?;
     let option = |name, user| {
         let key = server.sh(&format!("ceph auth get-key client.{user}"))?;
         anyhow::Ok(format!(" {}", backups::secret(world, name, &key)?))

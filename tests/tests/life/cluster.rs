@@ -131,11 +131,15 @@ impl<'w> Cluster<'w> {
             }
         }
         self.arcus("trust --accept host-keys")?;
-        let apply = format!(
-            "apply --yes {}{}",
-            backups::password(self.world)?,
-            ceph::keys(self.world)?
-        );
+        let mut apply = format!("apply --yes {}", backups::password(self.world)?);
+        if self.has_ceph() {
+            self.try_arcus(&apply)?
+                .says("secret.missing")?
+                .says("--secret ceph-fence-key=prompt")?;
+            let first = self.world.node("node1")?;
+            first.sh("! test -e /etc/arcus-cephfs")?;
+            apply += &ceph::keys(self.world)?;
+        }
         let (text, line) = (self.checkout.text()?, "ssh: { user: debian }");
         if self.world.node("node1")?.spec().system == System::Cloud && !text.contains(line) {
             self.try_arcus(&apply)?

@@ -33,6 +33,11 @@ pub fn check(cluster: &Cluster<'_>) -> Result<()> {
     }
     promises::writes(&users, "")?;
     promises::one_writer_at_a_time(&users)?;
+    for member in cluster.all()? {
+        // systemd starts them again, so nothing else shows it.
+        let log = "journalctl -q -u arcus-agent -u arcus-controller";
+        (member.machine).sh(&format!("! {log} | grep -A1 panicked >&2"))?;
+    }
     let nodes = cluster
         .kubectl("get nodes -o jsonpath='{range .items[*]}{.metadata.name}{.spec.taints} {end}'")?;
     let wanted = String::from_iter(cluster.all()?.into_iter().map(|it| it.name + " "));

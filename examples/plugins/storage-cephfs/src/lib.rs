@@ -1,5 +1,6 @@
 //! Mounts a CephFS that runs outside the cluster. Ceph's blocklist is the fence.
 
+use arcus_sdk::copies::Given;
 use arcus_sdk::outside::{self, Leftover};
 use arcus_sdk::prelude::*;
 
@@ -8,9 +9,11 @@ arcus_sdk::settings!();
 
 const FOLDER: &str = "/etc/arcus-cephfs";
 const SETTINGS: &str = "/etc/arcus-cephfs/ceph.conf";
+const KEYS: &str = "/etc/arcus-cephfs/keys";
 const USER: &str = "/etc/arcus-cephfs/user";
-const KEYRING: &str = "/etc/arcus-cephfs/keyring";
-const FENCE_KEYRING: &str = "/etc/arcus-cephfs/fence.keyring";
+const KEY: &str = "/etc/arcus-cephfs/keys/mount";
+const FENCE_KEY: &str = "/etc/arcus-cephfs/keys/fence";
+const SECRETS: [(&str, &str); 2] = [("ceph-key", KEY), ("ceph-fence-key", FENCE_KEY)];
 const MONITOR_PORT: u16 = 3300;
 
 /// The plugin.
@@ -37,30 +40,30 @@ impl Storage for Ceph {
 }
 
 /// Returns the steps that the mount and the program of the fence need.
-fn install(config: &Config, node: &Node, plan: &mut Plan) -> Vec<Planned> {
+fn install(
+    config: &Config,
+    secrets: &[Given<'_>],
+    node: &Node,
+    plan: &mut Plan,
+) -> Result<Vec<Planned>, Problem> {
     let (user, monitors) = (&config.user, config.monitors.join(","));
     let settings = format!(
-        "[global]\nmon host = {monitors}\nlog file =\n\n[client.{user}]\nkeyring = {KEYRING}\n\n[client.{user}-fence]\nkeyring = {FENCE_KEYRING}\n"
+        "[global]\nmon host = {monitors}\nlog file =\n\n[client.{user}]\nkeyfile = {KEY}\n\n[client.{user}-fence]\nkeyfile = {FENCE_KEY}\n"
     );
-    let keyring = |path: &str, user: &str, name: &str| {
-        let content = text![format!("[client.{user}]\nkey = "), secret(name), "\n"];
-        file(path).content(content).mode(0o600)
-    };
     let program = file(outside::PROGRAM).content(include_str!("block.sh"));
     let files = [
         ("settings", file(SETTINGS).content(settings)),
         ("user", file(USER).content(format!("{user}\n"))),
-        ("key", keyring(KEYRING, user, "ceph-key")),
-        (
-            "fence-key",
-            keyring(FENCE_KEYRING, &format!("{user}-fence"), "ceph-fence-key"),
-        ),
         ("program", program.mode(0o700)),
     ];
     let folder = plan.directory("folder", node, FOLDER, 0o700);
+    let keys = plan.directory("keys", node, KEYS, 0o700).after([&folder]);
     let mut steps = Vec::from(["ceph-fuse", "ceph-common"].map(|it| plan.package(it, node, it)));
     steps.extend(files.map(|(verb, it)| plan.file(verb, node, it).after([&folder])));
-    steps
+    for secret in secrets {
+        steps.extend(secret.plan(node, &keys, plan)?);
+    }
+    Ok(steps)
 }
 
 fn mounting_nodes(cluster: &Cluster<Config>) -> Vec<&Node> {
@@ -76,8 +79,9 @@ impl Plugin for Ceph {
         };
         let nodes = cluster.named(&shared.nodes);
         let seen = cluster.ask_each(nodes.iter().copied(), Leftover::ask(&offer));
+        let secrets = SECRETS.map(|(name, path)| Given::ask(cluster, &nodes, name, path));
         for node in nodes {
-            let mut before = install(&cluster.config, node, plan);
+            let mut before = install(&cluster.config, &secrets, node, plan)?;
             let leftover = seen.of(node);
             before.extend(leftover.plan(&offer, node, &shared.path, &before, plan));
             let ready = plan
@@ -132,7 +136,7 @@ impl Plugin for Ceph {
         Self::health(cluster, checks)?;
         let (nodes, servers) = (mounting_nodes(cluster), offer.servers.iter());
         let reach = Vec::from_iter(servers.map(|(host, port)| probe::reach(host, *port)));
-        let needed = vec![SETTINGS, USER, KEYRING, FENCE_KEYRING, outside::PROGRAM];
+        let needed = vec![SETTINGS, USER, KEY, FENCE_KEY, outside::PROGRAM];
         let probes = (probe::mounts(), reach, arcus_sdk::files::missing(needed));
         let seen = cluster.ask_each(nodes.iter().copied(), probes);
         for node in &nodes {

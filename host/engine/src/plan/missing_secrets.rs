@@ -7,14 +7,19 @@ use arcus_contract::files::{Content, Piece};
 use arcus_contract::types::Problem;
 use arcus_plan::file_match::Contents as _;
 use arcus_plan::manifest::Secret;
+use arcus_plan::sequence::Item;
 
 use crate::cluster::secrets::lending;
 use crate::cluster::site::Site;
 use crate::model::error::ErrorDetail;
 use crate::plan::evaluated::EvaluatedPlan;
 
-/// The secrets of the operator that open steps need, and that have no value.
-pub fn missing_secrets(site: &Site, evaluated: &EvaluatedPlan) -> Vec<ErrorDetail> {
+/// The secrets of the operator that the chosen steps need, and that have no value.
+pub fn missing_secrets(
+    site: &Site,
+    evaluated: &EvaluatedPlan,
+    is_chosen: impl Fn(&Item) -> bool,
+) -> Vec<ErrorDetail> {
     let manifests = site.plugins.manifests();
     let mut missing = BTreeSet::new();
     for item in evaluated.sequence.items() {
@@ -26,7 +31,7 @@ pub fn missing_secrets(site: &Site, evaluated: &EvaluatedPlan) -> Vec<ErrorDetai
             let declared = manifest.permissions.secrets.get(name);
             if matches!(declared, Some(Secret::Operator { .. }))
                 && contents.secret(name).is_none()
-                && !item.state.is_over()
+                && is_chosen(item)
             {
                 missing.insert(lending::owner(&item.plugin, name));
             }

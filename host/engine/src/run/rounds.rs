@@ -16,6 +16,7 @@ use crate::model::preview::PlanPreview;
 use crate::plan::Planner;
 use crate::plan::cached::CachedPlan;
 use crate::plan::evaluated::EvaluatedPlan;
+use crate::plan::missing_secrets::missing_secrets;
 use crate::run::Run;
 use crate::run::consent::Consent;
 use crate::run::executor::{Changes, Executor, RoundEnd};
@@ -72,6 +73,16 @@ impl Run<'_> {
                 number,
                 steps: evaluated.sequence.waiting(),
             });
+            if number == 1 && approved.mode == PlanMode::Plan {
+                // The goal of a command can still be met without it, but a file cannot even be compared.
+                let missing = missing_secrets(site, &evaluated, |it| {
+                    matches!(it.step.action, Action::File(_))
+                        && matches!(it.standing, StepStatus::OutOfSync(_))
+                        && !it.state.is_over()
+                        && site.scope.within_limit(it)
+                });
+                Error::many(Kind::Input, missing).into_result()?;
+            }
             if number == 1 && waiting > 0 {
                 let items = evaluated.sequence.items().iter();
                 let touched = items.filter(|item| item.state == State::Waiting);

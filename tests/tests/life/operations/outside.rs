@@ -83,7 +83,7 @@ pub fn check(cluster: &Cluster<'_>) -> Result<()> {
     let (server, [first, ..]) = (ceph::server(cluster.world)?, cluster.planes()?);
     let port = server.sh("ss -Hltnp | grep -m1 ceph-osd | awk '{ print $4 }' | cut -d: -f2")?;
     for port in ["3300", port.trim()] {
-        let connect = format!("nc -z -w 3 {} {port}", ceph::ADDRESS);
+        let connect = format!("nc -w 3 {} {port} -e true", ceph::ADDRESS);
         first.machine.sh(&format!("busybox {connect}"))?;
         let said = cluster.kubectl(&format!("exec disk-0 -- sh -c '{connect}; echo $?'"))?;
         ensure!(said.trim() == "1", "a pod reaches port {port}");

@@ -43,9 +43,11 @@ fn fill(both: [(u64, u64); 2]) -> Option<Fill> {
 /// Used and free, for bytes and for files. A folder can use all that the storage has free.
 pub fn of(volume: &str, target: &Path, is_disk: bool) -> Result<[(u64, u64); 2]> {
     let all = rustix::fs::statvfs(target)?;
+    // A file system without a limit, such as CephFS, reports more free files than CSI can count.
+    let free_files = all.f_ffree.min(1 << 62);
     let mut used = [
-        (all.f_blocks - all.f_bfree) * all.f_frsize,
-        all.f_files - all.f_ffree,
+        all.f_blocks.saturating_sub(all.f_bfree) * all.f_frsize,
+        all.f_files.saturating_sub(free_files),
     ];
     if !is_disk {
         let mut folders = FOLDERS.lock().expect("a panic ends the program");
@@ -55,7 +57,7 @@ pub fn of(volume: &str, target: &Path, is_disk: bool) -> Result<[(u64, u64); 2]>
     }
     let both = [
         (used[0], all.f_bavail * all.f_frsize),
-        (used[1], all.f_ffree),
+        (used[1], free_files),
     ];
     match fill(both).filter(|_| is_disk) {
         Some(fill) => full_disks().insert(volume.into(), fill),
