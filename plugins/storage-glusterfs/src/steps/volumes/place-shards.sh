@@ -19,7 +19,8 @@ attach() {
   require_complete
 }
 is_complete() {
-  states=$(cat $folder/.meta/graphs/active/"$volume"-client-*/private) || return 1
+  # These files have no size, so the `cat` of uutils prints nothing.
+  states=$(grep -h ^connected $folder/.meta/graphs/active/"$volume"-client-*/private) || return 1
   [ "$(echo "$states" | sed -n 's/^connected *= *//p' | sort -u)" = 1 ]
 }
 require_complete() {
