@@ -1,5 +1,6 @@
 //! Tests the fake cluster: a correct plugin passes all properties, and each faulty one fails the right property.
 
+use arcus_sdk::copies;
 use arcus_sdk::fake::properties as property;
 use arcus_sdk::fake::{Fixture, Lab, Package, Trouble, World};
 use arcus_sdk::prelude::*;
@@ -729,4 +730,64 @@ mod refused {
             ("plugin.config", Some("/port"))
         );
     }
+}
+
+/// Writes a secret of the operator to each node, with `Given` or without.
+struct Key<const IS_KEPT: bool>;
+
+const KEY: &str = "/etc/keys/key";
+
+impl<const IS_KEPT: bool> Plugin for Key<IS_KEPT> {
+    type Config = Config;
+
+    fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Problem>> {
+        let nodes = Vec::from_iter(&cluster.nodes);
+        let given = copies::Given::ask(cluster, &nodes, "key", KEY);
+        for node in nodes {
+            let folder = plan.directory("folder", node, "/etc/keys", 0o700);
+            if IS_KEPT {
+                given.plan(node, &folder, plan)?;
+            } else {
+                let wanted = copies::secret_file("key", KEY);
+                plan.file("key", node, wanted).after([&folder]);
+            }
+        }
+        Ok(())
+    }
+
+    fn verify(_: &Cluster<Config>, _: &mut Checks) -> Result<(), Vec<Problem>> {
+        Ok(())
+    }
+}
+
+fn with_key() -> Fixture {
+    let manifest = r#"name = "storage-key"
+        version = "0.1.0"
+        concern = "storage"
+        contract = "0.5"
+        summary = "A key."
+        [permissions]
+        roles = ["storage"]
+        actions = ["directory", "file", "absent"]
+        write = ["/etc/keys"]
+        secret = ["/etc/keys"]
+        secrets.key.origin = "operator""#;
+    Fixture::new(manifest, r#"{"port": 7007}"#, bare().world)
+}
+
+#[test]
+#[should_panic(expected = "needs the secret `key` again after apply")]
+fn a_secret_that_each_apply_needs_is_found() {
+    property::apply_then_plan_is_empty::<Key<false>>(with_key);
+}
+
+#[test]
+fn a_node_without_a_secret_gets_it_from_another_one() {
+    property::apply_then_plan_is_empty::<Key<true>>(with_key);
+    let mut lab = Lab::<Key<true>>::new(with_key().secret("key", "first"));
+    assert!(lab.converge().unwrap().is_done());
+    *lab.fixture() = with_key().without_secret("key");
+    lab.world().remove("one", KEY);
+    assert!(lab.converge().unwrap().is_done());
+    assert_eq!(lab.world().text("one", KEY).unwrap(), "first");
 }

@@ -54,7 +54,7 @@ impl Leftover {
                     plan.deferred("unblock", node, &until, &["command", "wait"])
                 }
             };
-            let title = format!("lift an old fence of the node at {server}, if there is one");
+            let title = format!("ask {server} to lift an old fence of the node, if there is one");
             (step.of(format!("{server}@{}", node.name)).title(title))
                 .known(&self.mounts)
                 .after(installed)

@@ -61,7 +61,9 @@ fn facts(site: &Site, answers: &[Answer]) -> Option<NodeFacts> {
 
 /// The operating system and kernel of a node, in words.
 pub fn system(os: &Os) -> String {
-    format!("{} {}, Linux {}", os.id, os.version, os.kernel)
+    // Debian testing has no version.
+    let name = format!("{} {}", os.id, os.version);
+    format!("{}, Linux {}", name.trim_end(), os.kernel)
 }
 
 pub fn asset(asset: Asset) -> arcus_report::Asset {
