@@ -28,9 +28,8 @@ const EMERGENCIES: &str = "lose-two-snapshot,lose-two,lose-two-elsewhere,add-wor
 const STORAGE: &str = "undelete-pvcs,fill-storage,reject-peer,move-to-debian-13";
 const AWAY: &str = "maintain-node,work-after-loss,restore-beside-writer,break-api-server,\
     revert-one,revert-running,lose-all-power,revert-all";
-const NETWORK: &str = "cloud-restart-network,cloud-apply-netplan";
-const CEPH: &str =
-    "ceph-check,ceph-lose-power,ceph-lose-api,ceph-lose-storage,ceph-evict,ceph-pause,restore-pvc";
+const NETWORK: &str = "cloud-restart-network,cloud-apply-netplan,cloud-change-port";
+const CEPH: &str = "ceph-check,ceph-lose-power,ceph-lose-api,ceph-lose-storage,ceph-evict,ceph-pause,ceph-replace,restore-pvc";
 const REAL: &str = "install-real-crds,use-real-provisioner";
 const HEALTH: &str = "stay-healthy,hide-bricks,stop-brick,split-file,use-up-inodes,stop-schedulers,\
     add-proxy,shrink-mtu,replace-runtime-settings,\

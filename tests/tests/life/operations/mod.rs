@@ -113,6 +113,7 @@ pub const ALL: &[Operation] = &[
     new("move-to-debian-13", &[], pool::move_to_debian_13),
     new("cloud-restart-network", &[cloud], network::restart),
     new("cloud-apply-netplan", &[cloud], network::apply_netplan),
+    new("cloud-change-port", &[cloud], storage::change_port),
     new("shrink-mtu", &[], network::shrink_mtu),
     new(
         "replace-runtime-settings",
@@ -125,6 +126,7 @@ pub const ALL: &[Operation] = &[
     new("ceph-lose-storage", &[ceph], outside::lose_storage),
     new("ceph-evict", &[ceph], outside::evict),
     new("ceph-pause", &[ceph], outside::pause),
+    new("ceph-replace", &[ceph], outside::replace),
     new("stay-healthy", &[], diagnosis::no_false_alarm),
     new("hide-bricks", &[], diagnosis::hide_bricks),
     new("stop-brick", &[], diagnosis::stop_brick),

@@ -3,7 +3,8 @@
 use anyhow::{Context, Result, ensure};
 use arcus_lab::wait_until;
 
-use super::maintenance::APPLY;
+use super::maintenance::{APPLY, lose_first};
+use super::replace::{apply, repair};
 use crate::life::cluster::{Cluster, Member, SOON};
 use crate::life::{ceph, workload};
 use crate::storage::promises::{CUT_API, RESTORE_API};
@@ -76,6 +77,20 @@ pub fn evict(cluster: &Cluster<'_>) -> Result<()> {
         Ok(client().is_ok_and(|it| it != old))
     })
     .map(drop)
+}
+
+/// The commands of the manual, without a key: the new machine gets them from the others.
+pub fn replace(cluster: &Cluster<'_>) -> Result<()> {
+    let node = lose_first(cluster)?;
+    node.machine.reinstall()?;
+    ceph::add_repository(&node.machine)?;
+    cluster.trust(&node)?;
+    let is_blocked = || ceph::blocks(cluster.world, &node.machine);
+    ensure!(is_blocked()?, "Ceph does not block it");
+    cluster.arcus(&repair(&node))?;
+    cluster.arcus(&apply(&node))?;
+    ensure!(!is_blocked()?, "it is still blocked");
+    Ok(())
 }
 
 /// No pod reaches Ceph, and `verify` fails without the program of the fence, or without its right.

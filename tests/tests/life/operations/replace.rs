@@ -7,11 +7,11 @@ use super::maintenance::{APPLY, lose_first};
 use crate::life::cluster::{Cluster, Member};
 use crate::life::workload;
 
-fn repair(new: &Member<'_>) -> String {
+pub fn repair(new: &Member<'_>) -> String {
     format!("repair --yes --accept data-loss:{}", new.name)
 }
 
-fn apply(new: &Member<'_>) -> String {
+pub fn apply(new: &Member<'_>) -> String {
     format!("{APPLY} --accept data-loss:{}", new.name)
 }
 

@@ -1,9 +1,12 @@
-//! More disks, and a broken one.
+//! More disks, a broken one, and a brick that restarts.
+
+use std::time::Duration;
 
 use anyhow::Result;
+use arcus_lab::wait_until;
 
 use super::maintenance::APPLY;
-use crate::life::cluster::Cluster;
+use crate::life::cluster::{Cluster, SOON};
 
 /// Each node gets a second disk.
 pub fn grow(cluster: &Cluster<'_>) -> Result<()> {
@@ -35,4 +38,29 @@ pub fn replace_disk(cluster: &Cluster<'_>) -> Result<()> {
     refused?.says("gluster.no-copy")?;
     broken.machine.sh("[ ! -e /data/brick ]")?;
     cluster.arcus(&repair).map(drop)
+}
+
+/// The mount of another node has just got the port of a brick when that brick restarts.
+pub fn change_port(cluster: &Cluster<'_>) -> Result<()> {
+    let [client, _, server] = cluster.planes()?.map(|it| it.machine);
+    let (brick, address) = ("'brick-name /dat[a]/brick '", server.address());
+    let port = server.sh(&format!(
+        "pgrep -af {brick} | grep -o 'brick-port [0-9]*' | cut -d ' ' -f 2"
+    ))?;
+    let port = port.trim();
+    let rule =
+        format!("OUTPUT -p tcp -d {address} --dport {port} -j REJECT --reject-with tcp-reset");
+    let is_connected = || {
+        let states = "/srv/shared/.meta/graphs/active/*-client-*/private";
+        anyhow::Ok(!(client.sh(&format!("grep -h ^connected {states}"))?).contains('0'))
+    };
+    client.sh(&format!("iptables -I {rule}"))?;
+    wait_until("a lost connection", SOON, || Ok(!is_connected()?))?;
+    // Two attempts of the client.
+    std::thread::sleep(Duration::from_secs(7));
+    server.sh(&format!(
+        "pkill -f {brick} && sleep 1 && systemctl restart glusterd"
+    ))?;
+    client.sh(&format!("iptables -D {rule}"))?;
+    wait_until("a new connection", Duration::from_secs(90), is_connected).map(drop)
 }

@@ -32,7 +32,7 @@ const PARTS: &[(&str, &str)] = &[
     ("last-release", "a cluster of release 6 is upgraded, with and without `defaults`; its old backup and a new one return"),
     ("life", "the cluster of `arcus init` under one workload: a dead machine, upgrades, growth, restores"),
     ("life-backups", "busy databases on XFS; one file, a copy of a PVC, a namespace; `arcus volumes`"),
-    ("life-ceph", "a third party's plugin for a real Ceph outside the cluster: five faults, and a restore"),
+    ("life-ceph", "a third party's plugin for a real Ceph outside the cluster: five faults, a new machine, a restore"),
     ("life-cloud", "`life` on nodes like cloud images of Ubuntu; a restart of their network"),
     ("life-emergencies", "two of three machines lost; new addresses; certificates, containerd, host names"),
     ("life-away", "a node is lost, in maintenance or back in time, and the operator works on"),

@@ -5,7 +5,7 @@
 set -u
 folder=/run/arcus-metrics
 metrics=$folder/glusterfs.prom
-registered=' '
+registered=' ' announced=' '
 
 ask() { timeout 20 gluster --log-file=/dev/null "$@"; }
 
@@ -23,9 +23,24 @@ is_lost() {
   return 1
 }
 
+ports() { sed -n 's/.* --brick-port \([0-9]*\).*/\1/p' "$@"; }
+
+# open_old_ports: for the brick of `look`, once after each start. A client of GlusterFS 11 that got a port just before its
+# brick ended tries that port for ever, and writes one copy less. After one accepted connection, it asks glusterd again.
+open_old_ports() {
+  case $announced in *" $port "*) return ;; esac
+  announced="$announced$port "
+  glusterfs --version 2>/dev/null | grep -q '^glusterfs 1[1-9]' || return
+  for old in $(ports "$(echo "$process" | sed -n 's/.* -l \([^ ]*\).*/\1/p')" | tail -n 5); do
+    # It ends at once if the port is in use.
+    timeout 600 systemd-socket-activate --accept --listen "$old" true >/dev/null 2>&1 &
+  done
+}
+
 # look BRICK: sets `state`. Each brick has at least the self-heal daemons as clients.
 look() {
-  port=$(pgrep -af -- "--brick-name $1 " | sed -n 's/.* --brick-port \([0-9]*\).*/\1/p' | head -n 1)
+  process=$(pgrep -af -- "--brick-name $1 " | head -n 1)
+  port=$(echo "$process" | ports)
   if [ -z "$port" ] || { clients=$(ss -Htn state established "sport = :$port") && [ -z "$clients" ]; }; then
     state=unused
   elif is_lost "$port"; then
@@ -63,6 +78,7 @@ while sleep 10; do
     for brick; do
       is_brick "$brick" || continue
       look "$brick"
+      [ -z "$port" ] || open_old_ports
       if [ $state = serves ]; then value=1; else value=0; fi
       echo "arcus_storage_serves{brick=\"$brick\"} $value"
       if [ $state != serves ] && should_serve "$brick" && { [ $state = unused ] || is_spare; }; then broken="$broken $brick"; fi
