@@ -185,18 +185,18 @@ fn sdk_list(root: &Path) -> String {
     source + "]\n"
 }
 
-/// The Rust files in a folder and below it, and the files that they include. For a file: that file.
+/// The files in a folder and below it, because Rust files include others. For a file: that file.
 fn source_files(path: PathBuf) -> Vec<PathBuf> {
     if !path.is_dir() {
         return vec![path];
     }
-    let mut files = ["rs", "sh", "toml", "yaml"]
-        .map(|it| with_extension(&path, it))
-        .concat();
-    for folder in entries(&path).into_iter().filter(|path| path.is_dir()) {
-        files.extend(source_files(folder));
-    }
-    files
+    let mut all = entries(&path);
+    // An editor keeps its state in hidden files.
+    all.retain(|it| {
+        it.file_name()
+            .is_some_and(|it| !it.as_encoded_bytes().starts_with(b"."))
+    });
+    all.into_iter().flat_map(source_files).collect()
 }
 
 fn with_extension(folder: &Path, extension: &str) -> Vec<PathBuf> {
