@@ -33,7 +33,9 @@ pub fn blocks(world: &World, node: &Node<'_>) -> Result<bool> {
 
 /// The lab's own repository lacks Ceph, because every other test would wait for its download.
 pub fn add_repository(node: &Node<'_>) -> Result<()> {
-    let line = format!("echo 'deb [trusted=yes] {MIRROR} ./' >/etc/apt/sources.list.d/ceph.list");
+    let line = format!(
+        "echo 'deb [trusted=yes] {MIRROR} ./' >/etc/apt/sources.list.d/ceph.list && echo 10.99.0.1 packages.example >>/etc/hosts"
+    );
     node.sh(&line).map(drop)
 }
 

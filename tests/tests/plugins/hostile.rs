@@ -748,8 +748,9 @@ fn good(hostile: &Path) -> Result<()> {
     operator.run(&["validate"])?.code(0)?;
     // The nodes are unreachable, but the plugin is valid.
     let plan = operator.run(&["plan"])?.code(4)?.json()?;
+    let mut blocked = plan["blocked"].as_array().into_iter().flatten();
     ensure!(
-        plan["error"].is_null() && plan["blocked"][0]["plugin"] == "storage-hostile",
+        plan["error"].is_null() && blocked.any(|it| it["plugin"] == "storage-hostile"),
         "{plan:#}"
     );
     let warnings = plan["warnings"].as_array().context("no warnings")?;

@@ -421,22 +421,14 @@ pub fn published_and_added(registries: &Registries, rows: &mut Vec<String>) -> R
     registries
         .run(&operator, &["plugin", "publish", &file("0.2.0"), &second])?
         .code(0)?;
-    registries.refused(
-        &operator,
-        &["plugin", "update", "storage-hostile", &second],
-        7,
-        "plugin.other-source",
-    )?;
-    registries.refused(
-        &operator,
-        &["plugin", "update", "storage-hostile", &file("0.2.0")],
-        7,
-        "plugin.other-source",
-    )?;
-    // `update` selects the highest release, not a release candidate.
-    for version in ["0.2.0", "0.3.0-rc.1"] {
-        publish(version)?;
+    // The key of the installed version stands for the source.
+    publish("0.2.0")?;
+    for source in [&second, &file("0.2.0"), &place] {
+        let update = ["plugin", "update", "storage-hostile", source];
+        registries.run(&operator, &update)?.code(0)?;
     }
+    // `update` selects the highest release, not a release candidate.
+    publish("0.3.0-rc.1")?;
     registries
         .run(&operator, &["plugin", "update", "storage-hostile"])?
         .code(0)?;
