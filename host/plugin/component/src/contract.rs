@@ -12,9 +12,9 @@ pub const CONTRACT_VERSION: &str = "0.5.0";
 pub const EXPECTED_IMPORTS: [(&str, &str); 2] = [("log", "emit"), ("observe", "ask")];
 
 /// WASI interfaces that the standard libraries of some languages always import. Plugins may import them, but a call of
-/// their functions ends the plugin's call. Interfaces with a purpose, such as files, sockets and clocks, are not in
+/// their functions ends the plugin's call. Interfaces with a purpose, such as files and sockets, are not in
 /// this list.
-const LIBRARY_INTERFACES: [&str; 13] = [
+const LIBRARY_INTERFACES: [&str; 15] = [
     "wasi:cli/environment",
     "wasi:cli/exit",
     "wasi:cli/stdin",
@@ -25,6 +25,8 @@ const LIBRARY_INTERFACES: [&str; 13] = [
     "wasi:cli/terminal-stdin",
     "wasi:cli/terminal-stdout",
     "wasi:cli/terminal-stderr",
+    "wasi:clocks/monotonic-clock",
+    "wasi:clocks/wall-clock",
     "wasi:io/error",
     "wasi:io/poll",
     "wasi:io/streams",
