@@ -54,6 +54,13 @@ impl Plugin for Existing {
             .provides(milestone::KUBERNETES_INITIALISED)
             .provides(milestone::KUBERNETES_JOINED);
         }
+        for node in layout::all(cluster) {
+            if !layout::is_control_plane(node) {
+                plan.join("joined", node, [])
+                    .needs_anywhere(milestone::KUBERNETES_INITIALISED)
+                    .provides(milestone::KUBERNETES_JOINED);
+            }
+        }
         let authority = cluster.config.api.trim_start_matches("https://");
         layout::warn_of_one_address(cluster, layout::host_of(authority), plan);
         Ok(())

@@ -74,6 +74,15 @@ fn fixture() -> Fixture {
 
 arcus_sdk::properties!(Existing, fixture);
 
+#[test]
+fn other_plugins_do_not_wait_for_a_worker() {
+    let mut fixture = fixture();
+    fixture.world.node("w1", "10.99.0.21", &["worker"]);
+    let steps = Lab::<Existing>::new(fixture).plan().unwrap().steps;
+    let own = Vec::from_iter(steps.iter().filter(|it| it.node == "w1"));
+    assert_eq!(own[0].provides, ["kubernetes.joined"]);
+}
+
 fn checks(lab: &Lab<Existing>) -> Vec<Check> {
     let answer = lab.verify().unwrap_or_else(|trouble| panic!("{trouble}"));
     answer.checks

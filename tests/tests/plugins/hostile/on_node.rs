@@ -15,8 +15,6 @@ nodes:
   - { name: one, address: 10.96.0.11, roles: [manage, compute], ssh: { address: 127.0.0.1, port: PORT } }
 storage: { use: hostile, hostile: { mode: MODE } }
 plugins: { storage-hostile: ./hostile.wasm }
-# The node has no systemd.
-machines: { close-storage: false }
 ";
 
 /// Value of the only secret that the plugin may use.

@@ -517,8 +517,9 @@ pub fn published_and_added(registries: &Registries, rows: &mut Vec<String>) -> R
     drop(shelf);
     registries.run(&operator, &["validate"])?.code(0)?;
     let plan = registries.run(&operator, &["plan"])?.code(4)?.json()?;
+    let mut blocked = plan["blocked"].as_array().into_iter().flatten();
     ensure!(
-        plan["error"].is_null() && plan["blocked"][0]["plugin"] == "storage-hostile",
+        plan["error"].is_null() && blocked.any(|it| it["plugin"] == "storage-hostile"),
         "{plan:#}"
     );
     registries.refused(
