@@ -421,14 +421,10 @@ pub fn published_and_added(registries: &Registries, rows: &mut Vec<String>) -> R
     registries
         .run(&operator, &["plugin", "publish", &file("0.2.0"), &second])?
         .code(0)?;
-    // The key of the installed version stands for the source.
-    publish("0.2.0")?;
-    for source in [&second, &file("0.2.0"), &place] {
-        let update = ["plugin", "update", "storage-hostile", source];
-        registries.run(&operator, &update)?.code(0)?;
-    }
     // `update` selects the highest release, not a release candidate.
-    publish("0.3.0-rc.1")?;
+    for version in ["0.2.0", "0.3.0-rc.1"] {
+        publish(version)?;
+    }
     registries
         .run(&operator, &["plugin", "update", "storage-hostile"])?
         .code(0)?;
@@ -437,6 +433,11 @@ pub fn published_and_added(registries: &Registries, rows: &mut Vec<String>) -> R
         "{}",
         operator.read("arcus.lock")?
     );
+    // The key of the installed version stands for the source.
+    for source in [&second, &file("0.2.0"), &place] {
+        let update = ["plugin", "update", "storage-hostile", source];
+        registries.run(&operator, &update)?.code(0)?;
+    }
     registries.refused(&operator, &["validate"], 7, "plugin.not-approved")?;
     registries.refused(
         &operator,
