@@ -12,7 +12,6 @@ mod power;
 mod program;
 mod registry;
 mod relaxed;
-pub mod releases;
 mod scenes;
 mod sshd;
 mod stages;

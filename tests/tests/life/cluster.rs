@@ -7,22 +7,18 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use arcus_lab::users::Users;
-use arcus_lab::{Node, NodeSpec, System, World, backups, nodes_of};
+use arcus_lab::{Node, NodeSpec, System, World, backups, life, nodes_of};
 use arcus_tests::{Checkout, Ended};
 
 use super::ceph;
 use super::traffic::Ledger;
-use crate::kubernetes::new_cluster::hardening::REMOVE_USER_ETCD;
 
-pub const OLD_VERSION: &str = "1.33.4";
-pub const NEW_VERSION: &str = "1.34.3";
+pub use arcus_lab::life::{NEW_VERSION, OLD_VERSION};
+
 /// Longest time for a command of Arcus.
 pub const LIMIT: Duration = Duration::from_secs(2400);
 /// Longest time for other waits.
 pub const SOON: Duration = Duration::from_secs(300);
-
-const ADDON: &str =
-    "apiVersion: v1\nkind: ConfigMap\nmetadata: { name: notes }\ndata: { owner: shop }\n";
 
 /// Three machines for the cluster, two spare ones, and one for the backups. The names of the operations decide their kind.
 pub fn machines(operations: &str) -> Vec<NodeSpec> {
@@ -33,11 +29,7 @@ pub fn machines(operations: &str) -> Vec<NodeSpec> {
         System::Kubernetes
     };
     let machine = |number: u8| {
-        let bare = NodeSpec::new(
-            &format!("node{number}"),
-            Ipv4Addr::new(10, 99, 0, 10 + number),
-        );
-        let machine = bare.like(system).role("storage").role("second-disk");
+        let machine = life::machine(number, system);
         match has_ceph || is_cloud && number == 2 {
             true => machine.role("second-card"),
             false => machine,
@@ -52,28 +44,9 @@ pub fn machines(operations: &str) -> Vec<NodeSpec> {
 
 /// Runs `arcus init`, and changes only what the lab cannot offer. `kubeadm`: the lines instead of its version.
 pub fn init_for_the_lab(checkout: &Checkout<'_>, kubeadm: &str) -> Result<()> {
-    let init = "init --name life --nodes 10.99.0.11,10.99.0.12,10.99.0.13 --vip 10.99.0.100";
-    checkout
-        .run(&Vec::from_iter(init.split(' ')), SOON)?
-        .code(0)?;
-    let text = checkout.text()?;
-    let newest = text.lines().find(|it| it.starts_with("    version: "));
-    let version = format!("{kubeadm}    mirrors: {{ _default: [\"http://10.99.0.1:5000\"] }}");
-    [
-        (newest.context("no version")?, version.as_str()),
-        ("metrics: true", "metrics: false"),
-        ("  routes:\n", "  routes:\n    policies: false\n"),
-        (
-            "use: traefik\n",
-            "use: traefik\n  traefik: { image: 'traefik:v3.7.1' }\n",
-        ),
-        (
-            "relax: []",
-            "relax: [cpu, memory, disk-size, os, time-sync, cgroups]",
-        ),
-    ]
-    .into_iter()
-    .try_for_each(|(from, to)| checkout.replace(from, to))
+    let init = Vec::from_iter(life::INIT.split(' '));
+    checkout.run(&init, SOON)?.code(0)?;
+    checkout.write(&life::fit(&checkout.text()?, kubeadm)?)
 }
 
 pub struct Cluster<'w> {
@@ -98,13 +71,8 @@ impl Member<'_> {
         )
     }
 
-    /// What the installer of the system does, and the lab does not.
     pub fn set_up(&self) -> Result<()> {
-        let name = &self.name;
-        let line = format!(
-            "echo {name} >/etc/hostname && hostname {name} && echo 127.0.1.1 {name} >>/etc/hosts && {REMOVE_USER_ETCD}"
-        );
-        self.machine.sh(&line).map(drop)
+        life::set_up(&self.machine, &self.name)
     }
 }
 
@@ -123,7 +91,8 @@ impl<'w> Cluster<'w> {
     pub fn build(&self) -> Result<()> {
         if !self.checkout.file().exists() {
             backups::start_server(self.world)?;
-            self.write_file()?;
+            self.arcus(life::INIT)?;
+            life::complete(&self.checkout.file())?;
             self.planes()?.iter().try_for_each(Member::set_up)?;
             if self.has_ceph() {
                 ceph::start(self.world, self.checkout)?;
@@ -153,14 +122,6 @@ impl<'w> Cluster<'w> {
 
     pub fn has_ceph(&self) -> bool {
         ceph::server(self.world).is_ok()
-    }
-
-    fn write_file(&self) -> Result<()> {
-        init_for_the_lab(self.checkout, &format!("    version: {OLD_VERSION}\n"))?;
-        fs::write(self.checkout.folder().join("notes.yaml"), ADDON)?;
-        let addons = "addons: [{ name: notes, manifest: notes.yaml }]\n";
-        self.checkout
-            .write(&(self.checkout.text()? + backups::SECTION + addons))
     }
 
     /// Runs a command that must succeed.

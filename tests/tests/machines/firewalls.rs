@@ -6,11 +6,11 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use arcus_lab::life::REMOVE_USER_ETCD;
 use arcus_lab::users::Users;
 use arcus_lab::{NodeSpec, System, World, nodes_of, wait_until};
 use arcus_tests::{Checkout, Power, Scenes, bare, firewalls, root};
 
-use crate::kubernetes::new_cluster::hardening::REMOVE_USER_ETCD;
 use crate::life::init_for_the_lab;
 
 /// Longest time for a command that changes the cluster, on a busy machine.

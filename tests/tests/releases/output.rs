@@ -12,8 +12,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use arcus_lab::releases;
 use arcus_lab::{World, nodes_of, wait_until};
-use arcus_tests::{Checkout, releases, root};
+use arcus_tests::{Checkout, root};
 use serde_json::Value;
 
 const LAST: u8 = 6;

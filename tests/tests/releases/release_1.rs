@@ -5,8 +5,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use arcus_lab::releases;
 use arcus_lab::{World, nodes_of, wait_until};
-use arcus_tests::{Checkout, arcus, bare, releases, root};
+use arcus_tests::{Checkout, arcus, bare, root};
 use serde_json::Value;
 
 /// Time limit for an apply.

@@ -8,8 +8,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use arcus_lab::releases;
 use arcus_lab::{App, KUBECTL, World, nodes_of, wait_until};
-use arcus_tests::{Checkout, Scenes, releases, root};
+use arcus_tests::{Checkout, Scenes, root};
 use serde_json::Value;
 
 /// Longest time for an apply, on a busy machine.

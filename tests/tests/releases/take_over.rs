@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use arcus_lab::claim::Claim;
+use arcus_lab::releases;
 use arcus_lab::users::Users;
-use arcus_tests::{Checkout, releases, root, stage};
+use arcus_tests::{Checkout, root, stage};
 
 use crate::storage::promises;
 

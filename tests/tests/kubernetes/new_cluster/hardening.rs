@@ -8,12 +8,9 @@ use arcus_tests::Checkout;
 
 const SOON: Duration = Duration::from_secs(180);
 
-/// The lab has Debian's etcd for a stand-in. A user's machine has neither its user nor its folder.
-pub const REMOVE_USER_ETCD: &str = "userdel etcd && rm -r /var/lib/etcd";
-
 pub fn remove_user_etcd(world: &World) -> Result<()> {
     for name in ["k1", "k2", "k3"] {
-        (world.node(name)?).sh(REMOVE_USER_ETCD)?;
+        (world.node(name)?).sh(arcus_lab::life::REMOVE_USER_ETCD)?;
     }
     Ok(())
 }

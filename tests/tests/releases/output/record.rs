@@ -5,8 +5,9 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result};
+use arcus_lab::releases;
 use arcus_lab::{World, nodes_of};
-use arcus_tests::{Checkout, releases};
+use arcus_tests::Checkout;
 use serde_json::Value;
 
 use super::{LAST, LIMIT, fixtures};

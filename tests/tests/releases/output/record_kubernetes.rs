@@ -4,9 +4,10 @@ use std::fs;
 
 use anyhow::{Context, Result};
 use arcus_lab::claim::Claim;
+use arcus_lab::releases;
 use arcus_lab::users::Users;
 use arcus_lab::{Node, backups, wait_until};
-use arcus_tests::{Checkout, releases};
+use arcus_tests::Checkout;
 use serde_json::Value;
 
 use super::{LAST, LIMIT, fixtures, record};

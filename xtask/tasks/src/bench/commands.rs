@@ -6,8 +6,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use arcus_lab::{Node, Options, World, nodes_of, wait_until};
-use serde_json::json;
+use arcus_lab::{Options, World, nodes_of};
 
 use super::kubernetes::{command, prepare, run};
 use super::report::{median, spread};
@@ -22,13 +21,11 @@ const COMMANDS: [&[&str]; 5] = [
 ];
 /// How many of them run during a fault. `verify` would wait for its end.
 const IN_FAULT: usize = 3;
-const PODS: usize = 1000;
-const CLAIMS: usize = 200;
 /// Time in which the cluster notices a fault, and an operator reacts.
 const REACTION: Duration = Duration::from_secs(20);
 
-const PAUSE: Duration = Duration::from_secs(2);
-const GET_NODES: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes";
+pub const PAUSE: Duration = Duration::from_secs(2);
+pub const GET_NODES: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes";
 
 /// What is down, the command on each node that causes it, and the one that ends it.
 const API_FAULTS: [(&str, &str, &str); 2] = [
@@ -106,11 +103,6 @@ pub fn commands(root: &Path, repeat: u16, release: bool) -> Result<()> {
     measure("a node is off", IN_FAULT)?;
     world.node("k3")?.power_on()?;
     run(&arcus, &bench, &world, &["verify"])?;
-    fill(world.node("k1")?)?;
-    measure(
-        &format!("{PODS} pending pods, {CLAIMS} claims"),
-        COMMANDS.len(),
-    )?;
     world.stop()
 }
 
@@ -124,31 +116,4 @@ fn time(command: &mut Command, is_healthy: bool) -> Result<f64> {
         "{command:?}: {output:?}"
     );
     Ok(begun.elapsed().as_secs_f64())
-}
-
-/// Creates pods that no node takes, and claims that no pod uses.
-fn fill(node: Node<'_>) -> Result<()> {
-    let pod =
-        json!({"nodeSelector": {"nowhere": "yes"}, "containers": [{"name": "a", "image": "none"}]});
-    let template = json!({"metadata": {"labels": {"app": "waiting"}}, "spec": pod});
-    let pods = json!({"apiVersion": "v1", "kind": "ReplicationController",
-        "metadata": {"name": "waiting"}, "spec": {"replicas": PODS, "template": template}});
-    let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"generateName": "claim-"},
-        "spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Mi"}}}});
-    let objects = pods.to_string() + &claim.to_string().repeat(CLAIMS);
-    node.exec([
-        "sh",
-        "-c",
-        r#"printf %s "$1" >/root/objects"#,
-        "-",
-        &objects,
-    ])?
-    .ok()?;
-    node.kubectl("create --filename /root/objects")?;
-    wait_until("the pods and the volumes", Duration::from_secs(600), || {
-        std::thread::sleep(PAUSE);
-        let phases = node.kubectl("get pods,pvc -o jsonpath={..status.phase}")?;
-        Ok(phases.matches("Pending").count() == PODS && phases.matches("Bound").count() == CLAIMS)
-    })?;
-    Ok(())
 }

@@ -15,7 +15,7 @@ use serde::Serialize;
 const INTERVAL: Duration = Duration::from_millis(10);
 
 /// The measured values of a command.
-#[derive(Debug, Clone, Copy, Serialize)]
+#[derive(Debug, Clone, Copy, Default, Serialize)]
 pub struct Cost {
     /// Duration in seconds.
     pub wall_s: f64,
@@ -25,6 +25,30 @@ pub struct Cost {
     pub nodes_cpu_s: f64,
     /// CPU time of other programs on this machine. They make the results less exact.
     pub others_cpu_s: f64,
+}
+
+impl Cost {
+    /// CPU time of the whole machine.
+    pub fn machine_s(&self) -> f64 {
+        self.cpu_s + self.nodes_cpu_s + self.others_cpu_s
+    }
+
+    /// The part of the duration that the CPUs did not need: everything waited for something else.
+    pub fn idle_s(&self) -> f64 {
+        let cpus = std::thread::available_parallelism().map_or(1, usize::from);
+        (self.wall_s - self.machine_s() / cpus as f64).max(0.0)
+    }
+}
+
+impl std::iter::Sum for Cost {
+    fn sum<I: Iterator<Item = Self>>(all: I) -> Self {
+        all.fold(Self::default(), |sum, it| Self {
+            wall_s: sum.wall_s + it.wall_s,
+            cpu_s: sum.cpu_s + it.cpu_s,
+            nodes_cpu_s: sum.nodes_cpu_s + it.nodes_cpu_s,
+            others_cpu_s: sum.others_cpu_s + it.others_cpu_s,
+        })
+    }
 }
 
 /// Measures commands by the control groups of a world.

@@ -6,6 +6,7 @@ mod converge;
 mod failover;
 mod kubernetes;
 mod measure;
+mod operations;
 mod plugins;
 mod report;
 mod site;
@@ -32,13 +33,21 @@ pub enum Bench {
         #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=20))]
         repeat: u16,
     },
-    /// Run `status`, `plan` and `verify` on a Kubernetes cluster: healthy, with faults, and with many objects
-    #[command(alias = "down")]
+    /// Run `status`, `plan` and `verify` on a Kubernetes cluster: healthy, and with faults
     Commands {
         /// Number of measurements of each
         #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=20))]
         repeat: u16,
         /// Use the debug build
+        #[arg(long)]
+        debug_build: bool,
+    },
+    /// Run the daily commands and the long operations on the cluster of `life`, also with the last release
+    Operations {
+        /// Number of measurements of each daily command
+        #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=20))]
+        repeat: u16,
+        /// Use the debug build, and leave out the last release
         #[arg(long)]
         debug_build: bool,
     },
@@ -101,6 +110,10 @@ pub fn run(root: &Path, bench: &Bench) -> Result<()> {
             repeat,
             debug_build,
         } => commands::commands(root, *repeat, !debug_build),
+        Bench::Operations {
+            repeat,
+            debug_build,
+        } => operations::operations(root, *repeat, !debug_build),
         Bench::Failover {
             repeat,
             debug_build,

@@ -5,9 +5,21 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, bail, ensure};
-use arcus_lab::Base;
 
-use crate::{Running, root};
+use crate::Base;
+use crate::world::run;
+
+/// How a release is built.
+#[derive(Clone, Copy)]
+pub enum Profile {
+    Debug,
+    /// For benchmarks.
+    Release,
+}
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+}
 
 /// The `arcus` of a release, with its built-in plugins.
 ///
@@ -18,10 +30,12 @@ use crate::{Running, root};
 /// If there is no such release, or it cannot be built.
 #[must_use]
 pub fn binary(release: u8) -> PathBuf {
-    find_or_build(release).unwrap_or_else(|error| panic!("release {release}: {error:#}"))
+    find_or_build(release, Profile::Debug)
+        .unwrap_or_else(|error| panic!("release {release}: {error:#}"))
 }
 
-fn find_or_build(release: u8) -> Result<PathBuf> {
+/// As [`binary`], with a choice of the profile.
+pub fn find_or_build(release: u8, profile: Profile) -> Result<PathBuf> {
     let commit = match release {
         1 => "16711a4455cdf52cd6809aa4c64fc76a8346aff2",
         2 => "03c990eba65413b06cb8ee47fcd8c1c2585aede7",
@@ -41,7 +55,10 @@ fn find_or_build(release: u8) -> Result<PathBuf> {
     // Another suite may be building the same release.
     let lock = File::create(folder.join("lock"))?;
     lock.lock().context("locking the folder of the release")?;
-    let program = folder.join("arcus");
+    let program = folder.join(match profile {
+        Profile::Debug => "arcus",
+        Profile::Release => "arcus-optimised",
+    });
     if !program.exists() {
         let known = Command::new("git")
             .current_dir(root())
@@ -55,33 +72,35 @@ fn find_or_build(release: u8) -> Result<PathBuf> {
              or set ${variable} to the binary of that release"
         );
         eprintln!("building release {release} in {}", folder.display());
-        build(commit, &folder.join("source"), &program)?;
+        build(commit, profile, &folder.join("source"), &program)?;
     }
     Ok(program)
 }
 
 /// Builds a commit with its own `cargo xtask build`. Only the binary stays, because the rest takes gigabytes.
-fn build(commit: &str, source: &Path, program: &Path) -> Result<()> {
-    let run = |name: &str, command: &mut Command| {
-        Running::start(name.into(), command.stdin(Stdio::null()))?
-            .built()?
-            .code(0)
-    };
+fn build(commit: &str, profile: Profile, source: &Path, program: &Path) -> Result<()> {
     fs::create_dir_all(source)?;
     let archive = source.join("source.tar");
     let mut git = Command::new("git");
     git.current_dir(root()).args(["archive", "--output"]);
-    run("git archive", git.arg(&archive).arg(commit))?;
+    run(git.arg(&archive).arg(commit), None)?;
     let mut tar = Command::new("tar");
-    run("tar", tar.current_dir(source).arg("-xf").arg(&archive))?;
+    run(tar.current_dir(source).arg("-xf").arg(&archive), None)?;
 
-    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    let (option, built) = match profile {
+        Profile::Debug => (None, "target/debug/arcus"),
+        Profile::Release => (Some("--release"), "target/release/arcus"),
+    };
+    // The time limit is for a hanging download.
+    let mut cargo = Command::new("timeout");
     cargo
+        .arg("90m")
+        .arg(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
         .current_dir(source)
-        .args(["xtask", "build"])
+        .args(["xtask", "build"].into_iter().chain(option))
         .env_remove("CARGO_TARGET_DIR")
         .env_remove("RUSTFLAGS");
-    run("cargo xtask build", &mut cargo)?;
-    fs::rename(source.join("target/debug/arcus"), program).context("keeping the binary")?;
+    run(&mut cargo, None).context("cargo xtask build")?;
+    fs::rename(source.join(built), program).context("keeping the binary")?;
     fs::remove_dir_all(source).with_context(|| format!("removing {}", source.display()))
 }
