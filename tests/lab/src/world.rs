@@ -576,7 +576,9 @@ impl World {
                 .arg(self.dir())
                 .arg(crate::base::qemu(&mut |_| ())?);
         } else {
-            self.as_container(command.args([RUN_NODE, "lab", &group]), name)?;
+            let is_cloud = (spec.system == System::Cloud).to_string();
+            command.args([RUN_NODE, "lab", &group, name, &is_cloud]);
+            self.as_container(&mut command, name)?;
         }
         let child = command
             .stdin(Stdio::null())
