@@ -75,17 +75,14 @@ fn swap(config: &Config, output: &Output) -> Finding {
     }
 }
 
-/// The name servers of Kubernetes pass questions on to those of the node. In a pod, a loopback address is the pod.
 pub fn check_resolver(node: &Node, answer: &Observed<Output>, checks: &mut Checks) {
     let report = NodeReport::seen(answer);
     checks
         .on(node, "resolver")
         .evaluate(
-            &observed(answer, report.loopback.first()),
+            &observed(answer, report.resolver_fault()),
             |found| match found {
-                Some(line) => failed(format!(
-                    "{line} is a loopback address, so CoreDNS would ask itself, and end"
-                )),
+                Some(fault) => failed(fault),
                 None => passed("pods can use them"),
             },
         );

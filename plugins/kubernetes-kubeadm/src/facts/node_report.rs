@@ -37,7 +37,9 @@ report! {
         /// Exists until all Secrets of a running cluster are encrypted.
         pub reading_key = "reading-key",
         /// A name server of the node that has a loopback address.
-        pub loopback = "loopback",
+        loopback = "loopback",
+        /// The file that pods get, if it names none.
+        no_name_server = "no-name-server",
         old_name_server = "old-name-server",
         /// The search domains that pods must not get, and then the lines of the node's `resolv.conf`.
         pub wildcards = "wildcard",
@@ -104,10 +106,19 @@ impl NodeReport {
         name.strip_prefix("system:node:").map(String::from)
     }
 
-    /// A name server that CoreDNS on this node still asks, although the node has others. With a loopback address among
-    /// those, a new CoreDNS would ask itself.
+    /// Why CoreDNS cannot start on this node. It passes questions on to the name servers of the node.
+    pub fn resolver_fault(&self) -> Result<Option<String>, String> {
+        let loopback = (self.loopback.first()?).map(|line| {
+            format!("{line} is a loopback address, so CoreDNS would ask itself, and end")
+        });
+        let none = (self.no_name_server.first()?)
+            .map(|file| format!("{file} has no line `nameserver`, so CoreDNS would not start"));
+        Ok(loopback.or(none))
+    }
+
+    /// A name server that CoreDNS on this node still asks, although the node has others that a new CoreDNS can use.
     pub fn old_name_server(&self) -> Result<Option<&str>, String> {
-        let is_usable = self.loopback.first()?.is_none();
+        let is_usable = self.resolver_fault()?.is_none();
         Ok(self.old_name_server.first()?.filter(|_| is_usable))
     }
 

@@ -139,6 +139,14 @@ fn verify_names_what_only_the_operator_can_change() {
             "write the address of a real name server",
         ),
         (
+            "resolver",
+            "w1",
+            "/etc/resolv.conf has no line `nameserver`",
+            "signs",
+            "no-name-server /etc/resolv.conf\n",
+            "write the address of a real name server",
+        ),
+        (
             "test-pod",
             "w2",
             event,

@@ -42,6 +42,13 @@ fn an_absent_file_means_none() {
 }
 
 #[test]
+fn a_node_without_a_name_server_is_named() {
+    assert_eq!(report("echo nameserver 10.0.0.1 >etc/resolv.conf"), "");
+    let signs = report("printf '# nameserver 10.0.0.1\nsearch .\n' >etc/resolv.conf");
+    assert_eq!(signs, "no-name-server ./etc/resolv.conf\n");
+}
+
+#[test]
 fn a_failure_makes_only_its_facts_unknown_and_does_not_stop_the_plan() {
     let mut lab = installed();
     for (damage, says, checks) in [
