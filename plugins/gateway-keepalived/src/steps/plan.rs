@@ -193,18 +193,19 @@ fn run(
     let follows_holder = |node: &Node| holder_reloads && !gateways.at(node).runs();
     prepared.sort_by_key(|gateway| (follows_holder(gateway.node), serves(gateway.node)));
     let interfaces = probe::interfaces().on_each(instance.nodes());
+    // keepalived 2.3 obeys the holder of an old address, so a new one appears only when that holder has restarted.
+    let is_new = gateways.holders(instance).is_empty() && prepared.iter().any(|it| it.restarts);
     let mut running: Vec<Planned> = Vec::new();
     for gateway in prepared {
         let mut step = plan
             .service("run", gateway.node, paths::UNIT)
             .newer_than(paths::read_at_start(config, instance, &gateway.main))
             .after(&gateway.steps)
-            .group(instance.id("keepalived"))
-            .until(
-                interfaces.clone(),
-                format!("a {} has {}", instance.member(), instance.address()),
-                20,
-            );
+            .group(instance.id("keepalived"));
+        if !is_new {
+            let expect = format!("a {} has {}", instance.member(), instance.address());
+            step = step.until(interfaces.clone(), expect, 20);
+        }
         if serves(gateway.node) || follows_holder(gateway.node) {
             // Within a group, a step that is ready could run before earlier ones that are not.
             step = step.after(&running);

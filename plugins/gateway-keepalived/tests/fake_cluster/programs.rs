@@ -74,8 +74,8 @@ pub fn simulate(world: &mut World) {
     });
 }
 
-/// The settings that a running keepalived shares with compatible ones, and its priority.
-fn group(world: &World, node: &str) -> Option<(String, u32)> {
+/// The settings that a running keepalived shares with compatible ones, its priority, and its address.
+fn group(world: &World, node: &str) -> Option<(String, u32, String)> {
     let mut text = world.at(node).runs_with(UNIT, CONF)?;
     if text.contains(&format!("include {ADDED}\n")) {
         text = world.at(node).runs_with(UNIT, ADDED)?;
@@ -105,15 +105,16 @@ fn group(world: &World, node: &str) -> Option<(String, u32)> {
         }
     }
     assert!((1..=254).contains(&priority), "a priority of {priority}");
-    // keepalived ignores advertisements for other addresses.
+    // keepalived 2.3 also obeys advertisements for other addresses.
     let address = text
         .split_once("virtual_ipaddress {")?
         .1
         .split_whitespace()
         .next()?;
     Some((
-        format!("{address} {version} {number} {password}"),
+        format!("{version} {number} {password}"),
         u32::try_from(priority).unwrap(),
+        address.into(),
     ))
 }
 
@@ -129,7 +130,7 @@ fn release(world: &mut World, node: &str) {
 /// The best gateway of each compatible group takes the address.
 pub fn elect(world: &mut World) {
     let names: Vec<String> = world.machines.keys().cloned().collect();
-    let mut best: BTreeMap<String, (u32, String)> = BTreeMap::new();
+    let mut best: BTreeMap<String, (u32, String, String)> = BTreeMap::new();
     for node in &names {
         if !world.at(node).reachable {
             continue;
@@ -137,23 +138,22 @@ pub fn elect(world: &mut World) {
         if world.at(node).units.contains_key(UNIT) {
             release(world, node);
         }
-        if let Some((group, priority)) = group(world, node) {
-            let found = best.entry(group).or_insert((priority, node.clone()));
+        if let Some((group, priority, address)) = group(world, node) {
+            let own = (priority, node.clone(), address);
+            let found = best.entry(group).or_insert(own.clone());
             if priority > found.0 {
-                *found = (priority, node.clone());
+                *found = own;
             }
         }
     }
-    for (group, (_, node)) in best {
+    for (_, node, address) in best.into_values() {
         let interface = world
             .machine(&node)
             .interfaces
             .iter_mut()
             .find(|interface| interface.name == "eth0")
             .unwrap();
-        interface
-            .addresses
-            .extend(group.split(' ').next().map(Into::into));
+        interface.addresses.push(address);
     }
 }
 
