@@ -53,14 +53,11 @@ pub fn commands(root: &Path, repeat: u16, release: bool) -> Result<()> {
     )?;
     run(&arcus, &bench, &world, &["apply", "--yes"])?;
 
-    // A fault is compared with the last healthy cluster, because `kubectl` fails during it.
+    // A fault is compared with the healthy cluster, because `kubectl` fails during it.
     let mut floor = Vec::new();
     let mut measure = |title: &str, count: usize| -> Result<()> {
         std::thread::sleep(REACTION);
         let (is_healthy, mut times) = (count == COMMANDS.len(), vec![Vec::new(); count]);
-        if is_healthy {
-            floor.clear();
-        }
         for _ in 0..repeat {
             for (words, own) in COMMANDS.iter().zip(&mut times) {
                 own.push(time(
