@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use arcus_lab::{World, standin};
 
-use crate::program::{Ended, Running};
+use crate::{Ended, Running};
 
 /// A temporary folder with `cluster.yaml` and `known_hosts`.
 pub struct Checkout<'w> {

@@ -9,7 +9,6 @@ mod outside;
 pub mod page;
 mod picture;
 mod power;
-mod program;
 mod registry;
 mod relaxed;
 mod scenes;
@@ -23,26 +22,17 @@ use anyhow::{Context, Result, ensure};
 use arcus_lab::{Base, NodeSpec, Options, World, nodes_of};
 
 pub use apart::Apart;
+pub use arcus_lab::{Ended, Running, errors, root};
 pub use checkout::{Checkout, approved};
 pub use component::with_manifest;
 pub use outside::outside;
 pub use picture::{Allowed, Difference, Picture, unexplained};
 pub use power::Power;
-pub use program::{Ended, Running, errors};
 pub use registry::registry_is_at;
 pub use relaxed::relaxed;
 pub use scenes::Scenes;
 pub use sshd::{Sshd, free_port, new_key};
 pub use stages::{stage, staged};
-
-/// The root of the workspace.
-#[must_use]
-pub fn root() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR"))
-        .parent()
-        .map(PathBuf::from)
-        .unwrap_or_default()
-}
 
 /// The binary under test with its embedded plugins, built by `cargo xtask build` and `cargo xtask test`.
 ///

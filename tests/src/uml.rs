@@ -14,7 +14,7 @@ use base64::engine::general_purpose::STANDARD;
 use rustix::thread::{CpuSet, sched_getaffinity};
 use sha2::{Digest, Sha256};
 
-use crate::program::Running;
+use crate::Running;
 
 const RECIPE: &str = include_str!("uml/image.sh");
 /// Shell command that installs the NFS server and client from a prepared archive.

@@ -23,8 +23,7 @@ impl Folder {
             .with_context(|| {
                 format!("this test needs a folder with real programs; set {VARIABLE}; {HELP}")
             })?;
-        let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-        Self::at(&workspace.join(path)).context(VARIABLE)
+        Self::at(&crate::root().join(path)).context(VARIABLE)
     }
 
     /// The folder at this path.

@@ -31,6 +31,7 @@ mod machine;
 mod node;
 mod options;
 pub mod postgres;
+mod program;
 pub mod releases;
 mod saved;
 mod standins;
@@ -50,7 +51,15 @@ pub use kubeadm::kubeadm;
 pub use machine::{ensure, ensure_packages, ensure_root, install};
 pub use node::{Answer, KUBECTL, Node};
 pub use options::Options;
+pub use program::{Ended, Running, errors};
 pub use standins::{rainbond_chart, standin, standins_dir};
 pub use system::System;
 pub use wait::wait_until;
 pub use world::{OPSPW_PASSWORD, PLAIN_PASSWORD, World, in_network_of};
+
+/// The root of the workspace.
+#[must_use]
+pub fn root() -> std::path::PathBuf {
+    let lab = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
+    lab.ancestors().nth(2).unwrap_or(lab).into()
+}

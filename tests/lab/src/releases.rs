@@ -6,8 +6,8 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, bail, ensure};
 
-use crate::Base;
 use crate::world::run;
+use crate::{Base, Running, root};
 
 /// How a release is built.
 #[derive(Clone, Copy)]
@@ -15,10 +15,6 @@ pub enum Profile {
     Debug,
     /// For benchmarks.
     Release,
-}
-
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
 /// The `arcus` of a release, with its built-in plugins.
@@ -91,16 +87,13 @@ fn build(commit: &str, profile: Profile, source: &Path, program: &Path) -> Resul
         Profile::Debug => (None, "target/debug/arcus"),
         Profile::Release => (Some("--release"), "target/release/arcus"),
     };
-    // The time limit is for a hanging download.
-    let mut cargo = Command::new("timeout");
+    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     cargo
-        .arg("90m")
-        .arg(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
         .current_dir(source)
         .args(["xtask", "build"].into_iter().chain(option))
         .env_remove("CARGO_TARGET_DIR")
         .env_remove("RUSTFLAGS");
-    run(&mut cargo, None).context("cargo xtask build")?;
+    (Running::start("cargo xtask build".into(), &mut cargo)?.built()?).code(0)?;
     fs::rename(source.join(built), program).context("keeping the binary")?;
     fs::remove_dir_all(source).with_context(|| format!("removing {}", source.display()))
 }

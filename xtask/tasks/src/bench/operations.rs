@@ -160,7 +160,8 @@ impl<'a> Cluster<'a> {
         // This compiles the plugins, once for each version.
         self.run("validate")?;
         let password = backups::password(self.world)?;
-        self.measure("the first apply", &[&format!("{APPLY} {password}")])?;
+        let cost = self.run(&format!("{APPLY} {password}"))?;
+        self.note("the first apply".into(), cost);
         let users = Users::on(self.world, "node1")?;
         WORKLOAD.iter().try_for_each(|it| users.apply(it))?;
         for app in ["database", "disk", "folder", "writer"] {
@@ -226,10 +227,11 @@ impl<'a> Cluster<'a> {
 fn fill(node: Node<'_>) -> Result<()> {
     let pod =
         json!({"nodeSelector": {"nowhere": "yes"}, "containers": [{"name": "a", "image": "none"}]});
-    let template = json!({"metadata": {"labels": {"app": "waiting"}}, "spec": pod});
+    let labels = json!({"app": "waiting"});
+    let template = json!({"metadata": {"labels": labels}, "spec": pod});
     let pods = json!({"apiVersion": "v1", "kind": "ReplicationController",
         "metadata": {"name": "waiting"}, "spec": {"replicas": PODS, "template": template}});
-    let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"generateName": "claim-"},
+    let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"generateName": "claim-", "labels": labels},
         "spec": {"accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Mi"}}}});
     let objects = pods.to_string() + &claim.to_string().repeat(CLAIMS);
     node.exec([
@@ -242,9 +244,9 @@ fn fill(node: Node<'_>) -> Result<()> {
     .ok()?;
     node.kubectl("create --filename /root/objects")?;
     wait_until("the pods and the volumes", Duration::from_secs(600), || {
-        std::thread::sleep(PAUSE);
-        let phases = node.kubectl("get pods,pvc -o jsonpath={..status.phase}")?;
-        Ok(phases.matches("Pending").count() == PODS && phases.matches("Bound").count() >= CLAIMS)
+        sleep(PAUSE);
+        let phases = node.kubectl("get pods,pvc -l app=waiting -o jsonpath={..status.phase}")?;
+        Ok(phases.matches("Pending").count() == PODS && phases.matches("Bound").count() == CLAIMS)
     })?;
     Ok(())
 }

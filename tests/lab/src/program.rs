@@ -7,9 +7,10 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use arcus_lab::wait_until;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
+
+use crate::wait_until;
 
 /// Printed by cargo while it waits for another build.
 const CARGO_WAITS: &str = "Blocking waiting for file lock";
