@@ -37,8 +37,8 @@ resolver() {
   fi
   file=${named:-/etc/resolv.conf}
 }
-loopback() { resolver && { [ ! -e "$file" ] || search grep -HE '^nameserver[[:space:]]+(127\.|::1)' "$file"; }; }
-no_name_server() { resolver && { [ ! -f "$file" ] || search grep -L '^nameserver[[:space:]]' "$file"; }; }
+# `FILE:LINE` for each name server, or only the file if it has none.
+name_servers() { resolver && { [ ! -e "$file" ] || grep -H '^nameserver[[:space:]]' "$file" || { [ $? = 1 ] && echo "$file"; }; }; }
 # A pod gets a copy of that file when it starts. It can end at any time, which is no failure.
 old_name_servers() {
   resolver && pids=$(search pgrep '^coredns') || return
@@ -115,8 +115,7 @@ of authority /etc/kubernetes/pki authorities
 of trusted /etc/kubernetes/kubelet.conf sed -n 's/^ *certificate-authority-data: //p'
 of encryption /etc/kubernetes/manifests/kube-apiserver.yaml sed -n 's/^ *- --encryption-provider-config=//p'
 of reading-key /etc/kubernetes/pki/arcus-reading.yaml echo
-fact loopback loopback
-fact no-name-server no_name_server
+fact name-server name_servers
 found=$(wildcards)
 if [ -n "$found" ]; then
   fact wildcard echo "$found"

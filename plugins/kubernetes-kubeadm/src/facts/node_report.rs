@@ -36,10 +36,8 @@ report! {
         pub encryption = "encryption",
         /// Exists until all Secrets of a running cluster are encrypted.
         pub reading_key = "reading-key",
-        /// A name server of the node that has a loopback address.
-        loopback = "loopback",
-        /// The file that pods get, if it names none.
-        no_name_server = "no-name-server",
+        /// `FILE:nameserver ADDRESS` for each one that pods get, or only the file if it has none.
+        name_servers = "name-server",
         old_name_server = "old-name-server",
         /// The search domains that pods must not get, and then the lines of the node's `resolv.conf`.
         pub wildcards = "wildcard",
@@ -108,12 +106,17 @@ impl NodeReport {
 
     /// Why CoreDNS cannot start on this node. It passes questions on to the name servers of the node.
     pub fn resolver_fault(&self) -> Result<Option<String>, String> {
-        let loopback = (self.loopback.first()?).map(|line| {
-            format!("{line} is a loopback address, so CoreDNS would ask itself, and end")
-        });
-        let none = (self.no_name_server.first()?)
-            .map(|file| format!("{file} has no line `nameserver`, so CoreDNS would not start"));
-        Ok(loopback.or(none))
+        self.name_servers.first()?;
+        let is_loopback = |it: &str| it.starts_with("127.") || it.starts_with("::1");
+        let fault = |line: &str| match line.split_once(":nameserver") {
+            Some((_, address)) => is_loopback(address.trim()).then(|| {
+                format!("{line} is a loopback address, so CoreDNS would ask itself, and end")
+            }),
+            None => Some(format!(
+                "{line} has no line `nameserver`, so CoreDNS would not start"
+            )),
+        };
+        Ok(self.name_servers.all().find_map(fault))
     }
 
     /// A name server that CoreDNS on this node still asks, although the node has others that a new CoreDNS can use.

@@ -200,7 +200,7 @@ fn apply_restarts_coredns_that_asks_an_old_name_server() {
 #[test]
 fn coredns_keeps_its_old_name_server_if_the_node_has_a_loopback_address() {
     let mut lab = installed();
-    let signs = format!("{OLD_NAME_SERVER}loopback /etc/resolv.conf:nameserver 127.0.0.53\n");
+    let signs = format!("{OLD_NAME_SERVER}name-server /etc/resolv.conf:nameserver 127.0.0.53\n");
     let change = |world: &mut World| set(world, "k1", "signs", &signs);
     only(&mut lab, "resolver@k1", "127.0.0.53", change)
         .by_hand("a real name server", |lab| {

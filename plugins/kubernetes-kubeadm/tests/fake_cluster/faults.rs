@@ -125,7 +125,8 @@ fn policies_that_deny_everything_only_cause_a_warning() {
 #[test]
 fn verify_names_what_only_the_operator_can_change() {
     let mut lab = installed();
-    let loopback = "loopback /etc/resolv.conf:nameserver 127.0.0.53\n";
+    let loopback = "name-server /etc/resolv.conf:nameserver 10.0.0.1\n\
+                    name-server /etc/resolv.conf:nameserver 127.0.0.53\n";
     let event = "loadFlannelSubnetEnv failed";
     let crash = "kube-scheduler down open /etc/own.yaml: no such file\n";
     let second = "manifest /etc/kubernetes/manifests/etcd.yaml.bak\n";
@@ -143,7 +144,7 @@ fn verify_names_what_only_the_operator_can_change() {
             "w1",
             "/etc/resolv.conf has no line `nameserver`",
             "signs",
-            "no-name-server /etc/resolv.conf\n",
+            "name-server /etc/resolv.conf\n",
             "write the address of a real name server",
         ),
         (

@@ -37,15 +37,14 @@ fn an_absent_file_means_none() {
     assert_eq!(report(""), "");
     assert_eq!(
         report("echo nameserver ::1 >etc/resolv.conf"),
-        "loopback ./etc/resolv.conf:nameserver ::1\n"
+        "name-server ./etc/resolv.conf:nameserver ::1\n"
     );
 }
 
 #[test]
 fn a_node_without_a_name_server_is_named() {
-    assert_eq!(report("echo nameserver 10.0.0.1 >etc/resolv.conf"), "");
     let signs = report("printf '# nameserver 10.0.0.1\nsearch .\n' >etc/resolv.conf");
-    assert_eq!(signs, "no-name-server ./etc/resolv.conf\n");
+    assert_eq!(signs, "name-server ./etc/resolv.conf\n");
 }
 
 #[test]
