@@ -16,7 +16,7 @@ const FULL: u64 = 80;
 const RESTORE_S: u32 = 30;
 
 /// Adds the check `disk` for each node, and `registries` if a platform brings some. The manifest needs their titles,
-/// and the query `registries`; also `pod-volumes` and `dead-mounts`. `remedy`: how containerd gets to know a registry.
+/// the query `registries`, and `queries/applications.toml`. `remedy`: how containerd gets to know a registry.
 pub fn verify<C>(cluster: &Cluster<C>, nodes: &[&Node], remedy: &str, checks: &mut Checks) {
     let seen = cluster.ask_each(nodes.iter().copied(), Facts::of(cluster));
     for node in nodes {
