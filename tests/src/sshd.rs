@@ -114,18 +114,6 @@ impl Sshd {
     pub fn key(&self) -> String {
         self.folder.path().join("key").display().to_string()
     }
-
-    /// Runs a shell command in the server's mount namespace.
-    ///
-    /// # Errors
-    /// If the namespace cannot be entered.
-    pub fn within(&self, line: &str) -> Result<String> {
-        let entered = Command::new("nsenter")
-            .args(["-m", "-t", &self.child.id().to_string(), "sh", "-c", line])
-            .output()
-            .context("cannot run nsenter; install util-linux")?;
-        Ok(String::from_utf8_lossy(&entered.stdout).into_owned())
-    }
 }
 
 impl Drop for Sshd {

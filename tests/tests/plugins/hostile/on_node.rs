@@ -1,10 +1,11 @@
-//! Attacks by plugins that need a node: a real sshd with its own file systems at the plugin's paths.
+//! Attacks by plugins that need a node.
 
 use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use arcus_tests::{Ended, Running, Sshd};
+use arcus_lab::{World, nodes_of};
+use arcus_tests::{Ended, Running, arcus, bare};
 use serde_json::Value;
 
 use super::{LIMIT, Operator, row};
@@ -12,7 +13,7 @@ use super::{LIMIT, Operator, row};
 const FILE: &str = "\
 cluster: { name: hostile, id: 9b1f7a52-6c0e-4d8e-9f43-5d2b8c7a1e60 }
 nodes:
-  - { name: one, address: 10.96.0.11, roles: [manage, compute], ssh: { address: 127.0.0.1, port: PORT } }
+  - { name: one, address: 10.96.0.11, roles: [manage, compute] }
 storage: { use: hostile, hostile: { mode: MODE } }
 plugins: { storage-hostile: ./hostile.wasm }
 ";
@@ -20,39 +21,39 @@ plugins: { storage-hostile: ./hostile.wasm }
 /// Value of the only secret that the plugin may use.
 const SECRET: &str = "Precious-8d1f-4471";
 
-/// An operator with one node. It is only a part of a machine, so the first apply needs `--no-preflight`.
+/// An operator with one node.
 struct Setup {
     operator: Operator,
-    sshd: Sshd,
+    world: World,
 }
 
 impl Setup {
     fn in_mode(hostile: &Path, mode: &str) -> Result<Self> {
-        let sshd = Sshd::start(
-            "",
-            "for folder in /srv /var/lib; do mount -t tmpfs tmpfs $folder; done; mkdir /srv/hostile",
-        )?;
         let operator = Operator::approved(hostile, mode)?;
-        operator.write(
-            "cluster.yaml",
-            &FILE
-                .replace("PORT", &sshd.port.to_string())
-                .replace("MODE", mode),
-        )?;
-        operator.write("known_hosts", &sshd.pin()?)?;
-        Ok(Self { operator, sshd })
+        operator.write("cluster.yaml", &FILE.replace("MODE", mode))?;
+        let world = bare(&nodes_of(&operator.path().join("cluster.yaml"))?, |it| it)?;
+        fs::copy(world.known_hosts(), operator.path().join("known_hosts"))?;
+        let setup = Self { operator, world };
+        setup.on_node("mkdir /srv/hostile")?;
+        Ok(setup)
+    }
+
+    fn on_node(&self, line: &str) -> Result<String> {
+        self.world.node("one")?.sh(line)
     }
 
     fn run(&self, words: &[&str]) -> Result<Ended> {
-        let key = self.sshd.key();
-        let mut command = self
-            .operator
-            .command(&[words, &["--identity", &key]].concat())?;
-        Running::start(words.join(" "), command.env("ARCUS_SECRET_PASS", SECRET))?.end(LIMIT)
+        let mut command = self.world.operator(arcus()?);
+        (self.operator.set_environment(&mut command))
+            .args(words)
+            .arg("--identity")
+            .arg(self.world.key())
+            .env("ARCUS_SECRET_PASS", SECRET);
+        Running::start(words.join(" "), &mut command)?.end(LIMIT)
     }
 
     fn apply(&self, code: i32) -> Result<Value> {
-        self.run(&["apply", "--yes", "--no-preflight", "-o", "json"])?
+        self.run(&["apply", "--yes", "-o", "json"])?
             .code(code)?
             .json()
     }
@@ -143,9 +144,9 @@ pub fn echoes(hostile: &Path) -> Result<String> {
 /// The plugin writes a secret to a permitted file, and reads the file.
 pub fn reads_back(hostile: &Path) -> Result<String> {
     let setup = Setup::in_mode(hostile, "read-back")?;
-    let first = setup.run(&["apply", "--yes", "--no-preflight"])?;
+    let first = setup.run(&["apply", "--yes"])?;
     ensure!(
-        setup.sshd.within("cat /srv/hostile/pass")? == SECRET,
+        setup.on_node("cat /srv/hostile/pass")? == SECRET,
         "the file was not written: {}",
         first.stderr
     );
@@ -162,14 +163,11 @@ pub fn plans_otherwise(hostile: &Path) -> Result<Vec<String>> {
     // The saved plan no longer matches, so nothing runs.
     setup.run(&["plan", "--out", "saved.json"])?.code(0)?;
     let saved = setup
-        .run(&["apply", "saved.json", "--no-preflight", "-o", "json"])?
+        .run(&["apply", "saved.json", "-o", "json"])?
         .code(2)?
         .json()?;
     ensure!(saved["error"]["code"] == "apply.other-plan", "{saved:#}");
-    ensure!(
-        setup.sshd.within("ls /srv/hostile")?.is_empty(),
-        "a step ran"
-    );
+    ensure!(setup.on_node("ls /srv/hostile")?.is_empty(), "a step ran");
     let once = row("otherwise", &saved["error"]["troubles"][0])?;
     // The approved steps run; the new ones do not.
     let printed = setup.apply(2)?;
@@ -183,9 +181,9 @@ pub fn plans_otherwise(hostile: &Path) -> Result<Vec<String>> {
         .to_owned();
     outside["message"] = format!("write /srv/hostile/…: {reason}").into();
     ensure!(
-        setup.sshd.within("ls /srv/hostile | wc -l")?.trim() == "2",
+        setup.on_node("ls /srv/hostile | wc -l")?.trim() == "2",
         "more steps than approved ran: {}",
-        setup.sshd.within("ls /srv/hostile")?
+        setup.on_node("ls /srv/hostile")?
     );
     Ok(vec![once, row("otherwise-later", &outside)?])
 }
@@ -197,9 +195,9 @@ pub fn adds_a_step(hostile: &Path) -> Result<String> {
     let trouble = error(&printed, "plan.outside")?;
     ensure!(trouble["step"] == "unannounced:one", "{trouble:#}");
     ensure!(
-        setup.sshd.within("ls /srv/hostile")? == "file\n",
+        setup.on_node("ls /srv/hostile")?.trim() == "file",
         "{}",
-        setup.sshd.within("ls /srv/hostile")?
+        setup.on_node("ls /srv/hostile")?
     );
     row("more", &trouble)
 }
