@@ -229,6 +229,48 @@ async fn files_and_folders() {
     }
 }
 
+#[tokio::test]
+#[ignore = "needs root and system packages: cargo xtask test --lab"]
+async fn one_process_reads_the_files_that_only_root_can_change() {
+    common::need::need(&[("strace", "strace")]);
+    let folder = tempfile::tempdir_in("/var/lib").unwrap();
+    let at = |name: &str| format!("{}/{name}", folder.path().display());
+    let content = |number: usize| Vec::from_iter((0..=255u8).cycle().take(number.pow(3)));
+    let names = Vec::from_iter((0..50).map(|it| at(&it.to_string())));
+    for (number, name) in names.iter().enumerate() {
+        fs::write(name, content(number)).unwrap();
+    }
+    fs::create_dir_all(at("open/own")).unwrap();
+    fs::set_permissions(at("open"), fs::Permissions::from_mode(0o777)).unwrap();
+    fs::write(at("open/own/file"), "x").unwrap();
+    symlink(folder.path(), at("open/link")).unwrap();
+    for shell in SHELLS {
+        let log = at("log");
+        let traced = ["strace", "-fqz", "-s999", "--trace=execve", "-o", &log];
+        let node = node(&[&traced, *shell].concat()).await;
+        let others = [at("open/own/file"), at("open/link/2")];
+        let all = names.iter().chain(&others).map(|it| file(it, 65536));
+        let answers = look(&node, all.collect()).await;
+        let expected = (0..names.len()).map(content).chain([b"x".to_vec()]);
+        for (answer, mut bytes) in answers.iter().zip(expected) {
+            let Fact::File(Some(found)) = fact(answer) else {
+                panic!("{shell:?} {answer:?}")
+            };
+            assert_eq!(found.sha256, Hidden::new(bytes.clone()).sha256());
+            bytes.truncate(65536);
+            assert!(found.content == bytes, "{shell:?}");
+        }
+        assert_eq!(code(answers.last().unwrap()), "node.unreadable");
+        // BusyBox has these programs built in.
+        if shell[0] != "busybox" {
+            let log = read(&log);
+            let heads = Vec::from_iter(log.lines().filter(|it| it.contains("[\"head\"")));
+            assert_eq!(heads.len(), 2, "{heads:?}");
+            assert!(!heads[0].contains("/open/"), "{heads:?}");
+        }
+    }
+}
+
 /// An unreadable path is "denied", never "absent".
 #[tokio::test]
 #[ignore = "needs root and system packages: cargo xtask test --lab"]

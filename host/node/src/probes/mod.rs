@@ -4,6 +4,7 @@
 //! prints numbered parts, and a parser turns them into answers. If a part is missing, the answer is *unknown*.
 mod boot;
 mod file_change;
+mod many_files;
 mod mounts;
 mod network;
 mod packages;
@@ -184,8 +185,9 @@ pub fn render(looks: &[NodeRequest], layout: &Layout) -> ProbeScript {
     system::render(&mut all, &sorted);
     packages::render(&mut all, &sorted.packages);
     state::render(&mut all, &sorted, layout);
-    services::render(&mut all, &sorted.services);
+    // The next two use the digests of the files again.
     paths::render(&mut all, &sorted);
+    services::render(&mut all, &sorted.services);
     file_change::render(&mut all, &sorted.file_changes, layout);
     mounts::render(&mut all, &sorted.mounts, layout);
     query::render(&mut all, &sorted.commands);

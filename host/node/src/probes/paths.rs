@@ -6,8 +6,8 @@ use arcus_contract::types::Problem;
 use sha2::{Digest, Sha256};
 
 use super::{
-    DENIED, Part, Parts, ProbeScript, Sorted, base64, denied, fact, problem, same, says_absent,
-    unreadable,
+    DENIED, Part, Parts, ProbeScript, Sorted, base64, denied, fact, many_files, problem, same,
+    says_absent, unreadable,
 };
 use crate::library::Piece;
 use crate::{Content, Hidden, Named, NodeResponse, quote};
@@ -59,6 +59,7 @@ fn files(all: &mut ProbeScript, sorted: &Sorted, stat: u32, followed: u32, reque
             None => limits.push((&file.path, limit)),
         }
     }
+    let many = many_files::render(all, &limits);
     let mut contents: HashMap<String, (u32, u32)> = HashMap::new();
     for (path, limit) in limits {
         let id = all.ids(1);
@@ -77,6 +78,9 @@ fn files(all: &mut ProbeScript, sorted: &Sorted, stat: u32, followed: u32, reque
         let stats = Stats::read(parts, stat, &requested);
         let links = Links::read(parts, followed, private);
         let sums = parts.get(digests).map(|part| sums(&part.text()));
+        let size = |path: &str| Some(stats.as_ref().ok()?.found.get(path)?.size);
+        let read = many.map(|id| many_files::contents(parts, id, size));
+        let read = read.unwrap_or_default();
         let one = |path: &str, wanted: u32| -> Result<Option<FileFact>, Problem> {
             let Some(mut stat) = stats.as_ref().map_err(Clone::clone)?.file(path)? else {
                 return Ok(None);
@@ -85,12 +89,12 @@ fn files(all: &mut ProbeScript, sorted: &Sorted, stat: u32, followed: u32, reque
             if wanted > 0 {
                 links.check(path)?;
             }
-            let mut content = match (limit, parts.get(id)) {
-                (0, _) => vec![],
-                (_, Ok(part)) if part.status == 3 => part.bytes.clone(),
-                (_, Ok(part)) if part.status == 0 => base64(&part.bytes)?,
-                (_, Ok(part)) => return Err(not_read(part)),
-                (_, Err(missing)) => return Err(missing),
+            let mut content = match (limit, read.get(path), parts.get(id)) {
+                (0, ..) => vec![],
+                (_, Some(content), _) => content.clone().ok_or_else(|| changed(path))?,
+                (.., Ok(part)) if part.status == 0 => base64(&part.bytes)?,
+                (.., Ok(part)) => return Err(not_read(part)),
+                (.., Err(missing)) => return Err(missing),
             };
             if limit > 0 && (path.starts_with("/proc/") || path.starts_with("/sys/")) {
                 // `stat` does not know the size. Content that reaches the limit may go on.
@@ -104,13 +108,7 @@ fn files(all: &mut ProbeScript, sorted: &Sorted, stat: u32, followed: u32, reque
                 None if limit > 0 && content.len() as u64 == stat.size => {
                     hex::encode(Sha256::digest(&content))
                 }
-                None => {
-                    return Err(problem(
-                        "node.unreadable",
-                        format!("cannot read {path}, or it changed in the meantime"),
-                        true,
-                    ));
-                }
+                None => return Err(changed(path)),
             };
             content.truncate(wanted as usize);
             Ok(Some(FileFact {
@@ -241,6 +239,11 @@ fn contents(
             })
             .collect()
     });
+}
+
+fn changed(path: &str) -> Problem {
+    let message = format!("cannot read {path}, or it changed in the meantime");
+    problem("node.unreadable", message, true)
 }
 
 /// Why an existing file was not read.

@@ -26,6 +26,7 @@ pub fn render(all: &mut ProbeScript, services: &[(usize, ServiceProbe)]) {
         .collect();
     paths.sort_unstable();
     paths.dedup();
+    all.needs.insert(Piece::Digests);
     all.line(
         Piece::Services,
         &format!(

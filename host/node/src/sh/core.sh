@@ -34,7 +34,8 @@
 # Files to read (paths.sh):
 #   STAT           output of `stat` for all paths, with a newline at both ends
 #   TO_HASH        paths whose digest is needed, one per line
-#   STORED         stored digests of large files, as `sha256sum` prints them
+#   READ           paths that `many_files` has read, one per line
+#   SUMS           the digests that this script knows, as `sha256sum` prints them
 #   FOLLOWED       pairs of lines: a symbolic link that was followed, and the file it leads to
 # Parallel probes (slow.sh):
 #   PROBE_PIDS PROBE_IDS PROBE_COUNT
@@ -56,7 +57,7 @@ start() {
     echo 'this is zsh, not sh' >&2
     exit 65
   fi
-  TEMP_DIR='' POLICY_FILE='' MY_UID='' PROBE_PIDS='' PROBE_IDS='' PROBE_COUNT=0 QUERIES=0
+  TEMP_DIR='' POLICY_FILE='' MY_UID='' PROBE_PIDS='' PROBE_IDS='' PROBE_COUNT=0 QUERIES=0 SUMS=''
   exec 3>&1 4<&0
   set -u
   umask 077
@@ -108,10 +109,10 @@ frame() { printf '@%s %s %s %s %s\n%s\n' "$NONCE" "$1" "$2" "$3" "${#4}" "$4" >&
 # to find out. Others above 0: a command failed, and TEXT is its error.
 say() { frame a "$1" "$2" "$3"; }
 
-# say_file ID FILE: sends FILE as a part of an answer.
+# say_file ID FILE [SIZE]: sends FILE as a part of an answer.
 say_file() {
   local size=0
-  if [ -s "$2" ]; then size=$(wc -c <"$2"); fi
+  if [ -s "$2" ]; then size=${3:-$(wc -c <"$2")}; fi
   printf '@%s a %s 0 %s\n' "$NONCE" "$1" "$size" >&3
   if [ "$size" -gt 0 ]; then head -c "$size" "$2" >&3; fi
   printf '\n' >&3

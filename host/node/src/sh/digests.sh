@@ -5,6 +5,19 @@
 # is_large SIZE: whether a file is too large to be read for a plan: more than 64 MiB.
 is_large() { [ "$1" -gt 67108864 ]; }
 
+# add_sums PATHS: adds the digests of these files, one per line, to SUMS. Programs are large, so each is read only once.
+add_sums() {
+  local missing=''
+  each_line "$1" add_missing
+  [ -z "$missing" ] || SUMS="$SUMS$(with_lines "$missing" exec sha256sum -- 2>/dev/null)
+"
+}
+add_missing() {
+  case $SUMS in *"  $1
+"*) ;; *) missing="$missing
+$1" ;; esac
+}
+
 # version_of FILE: its size, time of change and inode in REPLY. Owner and mode do not matter.
 version_of() { REPLY=$(stat -L -c '%s %.9Y %i' -- "$1" 2>/dev/null); }
 

@@ -20,8 +20,9 @@ file_changes() {
     if [ "$2" = - ]; then
       :
     elif [ -f "$1" ] && read_line "$2"; then
-      own="$own$REPLY  $1
-"
+      case $SUMS in *"$REPLY  $1
+"*) ;; *) own="$own$REPLY  $1
+" ;; esac
     elif [ -f "$1" ]; then
       others="$others
 $1"

@@ -9,7 +9,7 @@ paths() {
   STAT="
 $STAT
 "
-  TO_HASH='' STORED='' FOLLOWED=''
+  TO_HASH='' FOLLOWED='' READ=''
 }
 
 # size_of PATH: the size of a regular file in REPLY, from STAT. Fails for anything else.
@@ -62,42 +62,60 @@ say_content() {
   say "$1" $? "$content"
 }
 
-# one_file ID BYTES PATH: the first BYTES of a file. If that is not the whole file, its digest is needed too: see
-# `digests`. A large file is not read for it.
+# many_files ID BYTES FOLDERS PATH...: reads with one process the files that only root can change. The others are left
+# to `one_file`. FOLDERS has all folders above them, one per line, parents first. The first part lists the files, and the
+# second has the output of `head` as base64.
+# shellcheck disable=SC3067 # dash, bash and BusyBox have it.
+many_files() {
+  local id="$1" bytes="$2" path content='' safe='
+'
+  each_line "$(with_lines "$3" exec stat -c '%u %a %n' -- 2>/dev/null)" add_safe_folder
+  shift 3
+  for path; do
+    case $safe in *"
+${path%/*}/
+"*) if [ ! -L "$path" ] && [ -f "$path" ] && [ -O "$path" ] && [ -r "$path" ]; then READ="$READ
+$path"; fi ;; esac
+  done
+  if [ -n "$READ" ]; then content=$(with_lines "$READ" exec head -v -c "$bytes" -- 2>/dev/null | base64); fi
+  say "$id" 0 "$READ"
+  say "$((id + 1))" 0 "$content"
+}
+
+# add_safe_folder "OWNER MODE PATH": adds the folder to `safe` of `many_files`, with a slash, if only root can change it
+# and its parents. The mode of a symbolic link says that everybody can.
+add_safe_folder() {
+  local folder="${1#* * }"
+  UNSAFE=''
+  check_folder 0 "$1"
+  [ -z "$UNSAFE" ] || return 0
+  case $folder:$safe in /:* | *"
+${folder%/*}/
+"*) safe="$safe${folder%/}/
+" ;; esac
+}
+
+# one_file ID BYTES PATH: the first BYTES of a file, unless `many_files` has read it. If that is not the whole file, its
+# digest is needed too: see `digests`. A large file is not read for it.
 one_file() {
-  local id="$1" bytes="$2" path="$3" size content
+  local id="$1" bytes="$2" path="$3" size
   size_of "$path" || return 0
   size=$REPLY
   # The kernel gives 0 or 4096 for its own files, so they can be longer than BYTES.
   case $path in /proc/* | /sys/*) size=$((bytes + 1)) ;; esac
   if is_large "$size"; then
-    if stored_digest "$path" "$path"; then STORED="$STORED$REPLY  $path
+    if stored_digest "$path" "$path"; then SUMS="$SUMS$REPLY  $path
 "; fi
   elif [ "$bytes" = 0 ] || [ "$size" -gt "$bytes" ]; then
     TO_HASH="$TO_HASH
 $path"
   fi
   if [ "$bytes" = 0 ]; then return 0; fi
-  if ! enter_folder "$path"; then
-    say "$id" 40 "$REPLY"
-    cd /
-    return 0
-  fi
-  if [ "$size" -le "$bytes" ]; then
-    # `nonblock`: somebody may have put a pipe there.
-    content=$(
-      dd if="$FILE" iflag=nofollow,nonblock bs=65536 status=none 2>&1
-      echo .
-    )
-    content=${content%.}
-    # Text needs no base64. A NUL byte is lost in a variable, so the length tells.
-    if [ "${#content}" = "$size" ]; then
-      say "$id" 3 "$content"
-      cd /
-      return 0
-    fi
-  fi
-  say_content "$id" "$bytes"
+  case "$READ
+" in *"
+$path
+"*) return 0 ;; esac
+  if enter_folder "$path"; then say_content "$id" "$bytes"; else say "$id" 40 "$REPLY"; fi
   cd /
 }
 
@@ -113,12 +131,8 @@ followed() { say "$1" 0 "$FOLLOWED"; }
 
 # digests ID: SHA-256 of the files in TO_HASH, and the stored ones.
 digests() {
-  local sums='' status=0
-  if [ -n "$TO_HASH" ]; then
-    sums=$(with_lines "$TO_HASH" exec sha256sum -- 2>/dev/null)
-    status=$?
-  fi
-  say "$1" "$status" "$STORED$sums"
+  add_sums "$TO_HASH"
+  say "$1" 0 "$SUMS"
 }
 
 # entries ID FOLDER: how many names are in it.

@@ -30,7 +30,7 @@ ask() {
 
 # run_query: takes the arguments of `ask`, and writes the answer to files. LIMIT + 1 bytes show that there was more.
 run_query() {
-  local answer="$TEMP_DIR/query.$1" seconds="$2" limit="$3" input=/dev/null begun
+  local answer="$TEMP_DIR/query.$1" seconds="$2" limit="$3" input=/dev/null begun out='' err=''
   if [ -n "$4" ]; then
     input=$answer.in
     printf %s "$4" >"$input"
@@ -42,10 +42,16 @@ run_query() {
   # 5 is the pipe of stdout, while the inner pipe carries stderr.
   {
     {
-      timeout -k 2 "$seconds" "$@" <"$input" 5>&-
-      echo $? >"$answer.status"
-    } 2>&1 >&5 | head -c $((limit + 1)) >"$answer.err"
-  } 5>&1 | head -c $((limit + 1)) >"$answer.out"
+      {
+        timeout -k 2 "$seconds" "$@" <"$input" 5>&- 8>&- 9>&-
+        echo $? >"$answer.status"
+      } 2>&1 >&5 | head -c $((limit + 1)) >&9
+    } 5>&1 | head -c $((limit + 1)) >&8
+    # The positions in the files are their sizes, which saves a process.
+    read -r _ out </proc/self/fdinfo/8
+    read -r _ err </proc/self/fdinfo/9
+  } 8>"$answer.out" 9>"$answer.err"
+  echo "$out $err" >"$answer.sizes"
   read_line "$answer.status"
   case $REPLY in 124 | 137)
     uptime_s
@@ -78,7 +84,8 @@ send_answer() {
   else
     # Without a status, the command was killed by SIGPIPE, together with the shell that writes the status.
     say "$1" "${REPLY:-141}" ran
-    say_file $(($1 + 1)) "$answer.out"
-    say_file $(($1 + 2)) "$answer.err"
+    read_line "$answer.sizes"
+    say_file $(($1 + 1)) "$answer.out" "${REPLY% *}"
+    say_file $(($1 + 2)) "$answer.err" "${REPLY#* }"
   fi
 }

@@ -1,7 +1,7 @@
 # services ID "PATH..." UNIT...: the properties of the units, then the time of change of each file that systemd has
 # read for them, and of each PATH (one per line). Then what `record_start` has recorded, and the digests of these files.
 services() {
-  local id="$1" paths="$2" properties status now=0 uptime times='' records='' digests='' unit line
+  local id="$1" paths="$2" properties status now=0 uptime times='' records='' unit line
   UNIT_FILES=$2
   shift 2
   if ! command -v systemctl >/dev/null; then
@@ -35,11 +35,9 @@ services() {
     each_line "$(with_lines "$UNIT_FILES" exec stat -L -c '%.9Y %.9Z %n' -- 2>/dev/null)" add_time
   fi
   say "$((id + 1))" 0 "$now $uptime$times"
-  if [ -n "$records" ] && [ -n "$UNIT_FILES" ]; then
-    digests=$(with_lines "$UNIT_FILES" exec sha256sum -- 2>/dev/null)
-  fi
+  if [ -n "$records" ]; then add_sums "$UNIT_FILES"; fi
   say "$((id + 2))" 0 "$records=
-$digests"
+$SUMS"
 }
 
 # add_time "CONTENT INODE PATH": adds one of these times to `times` of `services`. For its `paths`, that of the inode:
