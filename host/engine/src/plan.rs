@@ -29,6 +29,7 @@ use crate::model::error::Error;
 use crate::model::mode::PlanMode;
 use crate::model::preview::PlanPreview;
 use crate::plan::cached::CachedPlan;
+use crate::plan::evaluated::EvaluatedPlan;
 use crate::plan::prefetch::PrefetchList;
 
 /// Makes plans. Changes nothing on the nodes.
@@ -64,6 +65,12 @@ impl Planner<'_> {
     ) -> Result<PlanPreview, Error> {
         let evaluated = self.evaluate_in(batch, &mode).await?;
         Ok(self.preview(&evaluated, mode).await)
+    }
+
+    /// Like [`Planner::plan`], for a run that holds the lock and asks nobody. Also returns its first round.
+    pub async fn plan_to_run(&self, mode: PlanMode) -> Result<(PlanPreview, EvaluatedPlan), Error> {
+        let evaluated = self.evaluate_plan(&mode).await?;
+        Ok((self.preview(&evaluated, mode).await, evaluated))
     }
 
     /// Like [`Planner::plan`]. Also returns what an apply can reuse, unless another run holds the lock.

@@ -85,6 +85,7 @@ impl Apply<'_> {
             confirm,
             confirmed: Vec::new(),
         };
+        let cached = cached.and_then(|it| it.take(&approved.digest, run.held.fence().epoch));
         let mut result = match run.rounds(self.planner, approved, consent, cached).await {
             Err(error) if error.kind == Kind::Step && approved.mode == PlanMode::Plan => {
                 Err(self.roll_back(error, options, &run).await)
@@ -153,7 +154,7 @@ impl Apply<'_> {
         run: &Run<'_>,
     ) -> Result<Option<String>, Error> {
         let planner = self.planner.running();
-        let preview = planner.plan(PlanMode::RollBack(failed)).await?;
+        let (preview, evaluated) = planner.plan_to_run(PlanMode::RollBack(failed)).await?;
         if preview.is_empty() && preview.blocked.is_empty() {
             return Ok(None);
         }
@@ -166,7 +167,7 @@ impl Apply<'_> {
             return Err(Error::new(Kind::Pending, "run.repair-loses-data", message)
                 .help("`arcus repair` shows what it would do"));
         }
-        run.rounds(self.planner, &preview, Consent::default(), None)
+        run.rounds(self.planner, &preview, Consent::default(), Some(evaluated))
             .await?;
         let changes = preview.steps.iter().filter(|step| step.action != "wait");
         let titles = changes.map(|step| format!("{} on {}", step.title, step.node));

@@ -67,7 +67,7 @@ impl Reboot<'_> {
     }
 
     pub(super) async fn perform(&self, run: &Run<'_>, mode: PlanMode) -> Result<(), Error> {
-        let preview = self.planner.running().plan(mode).await?;
+        let (preview, evaluated) = self.planner.running().plan_to_run(mode).await?;
         if let Some(error) = preview.refusal().or_else(|| preview.standstill()) {
             return Err(error);
         }
@@ -78,7 +78,7 @@ impl Reboot<'_> {
                 .help("`arcus node reboot --dry-run` shows the step"));
         }
         let applied = run
-            .rounds(self.planner, &preview, Consent::default(), None)
+            .rounds(self.planner, &preview, Consent::default(), Some(evaluated))
             .await?;
         let is_left = |end: &NodeEnd| !matches!(end, NodeEnd::Done | NodeEnd::Away);
         match applied.nodes.iter().find(|(_, end)| is_left(end)) {

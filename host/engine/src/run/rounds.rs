@@ -14,7 +14,6 @@ use crate::model::event::Event;
 use crate::model::mode::PlanMode;
 use crate::model::preview::PlanPreview;
 use crate::plan::Planner;
-use crate::plan::cached::CachedPlan;
 use crate::plan::evaluated::EvaluatedPlan;
 use crate::plan::missing_secrets::missing_secrets;
 use crate::run::Run;
@@ -31,13 +30,13 @@ const PAUSE: std::time::Duration = std::time::Duration::from_secs(2);
 
 impl Run<'_> {
     /// Runs the approved steps and plans again, until nothing is left or something prevents progress. The first round uses
-    /// `cached`, if it is still valid.
+    /// `reusable`, from which `approved` was made just now.
     pub async fn rounds(
         &self,
         planner: Planner<'_>,
         approved: &PlanPreview,
         mut consent: Consent<'_>,
-        cached: Option<CachedPlan>,
+        mut reusable: Option<EvaluatedPlan>,
     ) -> Result<Applied, Error> {
         let (site, held, planner) = (self.site, &self.held, planner.running());
         let executor = self.executor();
@@ -46,7 +45,6 @@ impl Run<'_> {
         let mut number = 0;
         let mut backup = (site.cluster.backup.as_ref()).filter(|_| approved.mode == PlanMode::Plan);
 
-        let mut reusable = cached.and_then(|plan| plan.take(&approved.digest, held.fence().epoch));
         loop {
             number += 1;
             let mut evaluated = match reusable.take() {
