@@ -68,6 +68,7 @@ pub fn all() -> Goals<Config> {
         .on("unfence", reset::has_no_fences)
         .on("new-id", clones::is_unique)
         .on("peer", peers::has_joined)
+        .on("connected", peers::has_joined)
         .on("pack", agreement::is_packed)
         .on("drop-nfs", agreement::is_without_nfs)
         .on("take", agreement::is_taken)

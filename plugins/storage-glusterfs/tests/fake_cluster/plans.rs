@@ -101,6 +101,15 @@ fn new_peer_has_time_for_a_silent_name_server() {
 }
 
 #[test]
+fn the_volume_waits_for_a_member_that_only_seemed_connected() {
+    let mut lab = Lab::<Gluster>::new(ha());
+    let refuses = "refuses-handshake".into();
+    lab.world().memory.insert(refuses, String::new());
+    assert!(lab.apply().performed().contains(&"create:data"));
+    assert!(lab.world().memory.contains_key("reconnected storage03"));
+}
+
+#[test]
 fn one_arbiter_serves_several_sets() {
     let lab = Lab::<Gluster>::new(fixture(
         5,

@@ -718,7 +718,16 @@ fn gluster(world: &mut World, run: &Invocation) -> Option<Output> {
         .filter(|word| !word.starts_with("--") || *word == "--xml")
         .collect();
     Some(match words.as_slice() {
-        ["peer", "status"] => peer_status(world, run),
+        ["peer", "status"] => {
+            let status = peer_status(world, run);
+            let node = &run.node;
+            if world.memory.remove(&format!("refuses {node}")).is_some() {
+                // Longer than the other steps before the volume.
+                let end = (world.now + 30).to_string();
+                world.memory.insert(format!("reconnected {node}"), end);
+            }
+            status
+        }
         ["peer", "probe", address] => probe(world, run, address),
         ["system::", "uuid", "reset"] => {
             if !peers_of(world, &run.node).is_empty() {
@@ -891,6 +900,12 @@ fn probe(world: &mut World, run: &Invocation, address: &str) -> Output {
         let peers = all.iter().filter(|peer| *peer != member).cloned().collect();
         remember_peers(world, member, peers);
     }
+    // A third member refuses the handshake of the second, which shows it as connected until it has read that answer.
+    if all.len() > 2 && world.memory.contains_key("refuses-handshake") {
+        world
+            .memory
+            .insert(format!("refuses {other}"), String::new());
+    }
     for (key, text) in volumes {
         put_volume(
             world,
@@ -964,6 +979,9 @@ fn stage<'a>(
     let node = world.by_address(address).ok_or("no such host")?;
     if !pool_of(world, &run.node).contains(node) || !up(world, node) {
         return Err(format!("Host {address} is not in 'Peer in Cluster' state"));
+    }
+    if is_reconnecting(world, node) {
+        return Err(format!("Host {address} not connected"));
     }
     let on_root = !path.starts_with("/data/") && !path.starts_with("/bricks/");
     if on_root && !force {

@@ -39,13 +39,11 @@ pub fn plan(
     for (server, daemon) in servers().filter(|(server, _)| server.node.name != driver.node.name) {
         let node = server.node;
         let argv = gluster(&["peer", "probe", &node.address]);
+        let views = pool::ask_all(cluster, driver.node);
+        let expect = format!("{} is connected to all members of the pool", node.name);
         let joined = plan
             .command("peer", driver.node, argv)
-            .until(
-                pool::ask_all(cluster, driver.node),
-                format!("{} is connected to all members of the pool", node.name),
-                pool::CONNECT_S,
-            )
+            .until(views.clone(), &expect, pool::CONNECT_S)
             .timeout_s(pool::CONNECT_S)
             .about(node)
             .title(format!("add {} to the GlusterFS pool", node.name))
@@ -55,16 +53,23 @@ pub fn plan(
             .known_peers()
             .iter()
             .any(|peer| identity.is(peer, node));
-        members.push(match silent {
+        let joined = match silent {
             // A node that does not answer may be in a pool with a volume. Never create a second pool.
             Some(problem) if !is_member => joined.known(&Observed::<()>::Unknown(problem.clone())),
             _ => joined,
-        });
+        };
+        if !is_member {
+            // The new node refuses a member that it does not know yet, which says `Connected` until it has read that
+            // answer. Only a second look, when all know each other, is certain.
+            let again = plan.wait("connected", driver.node, views, &expect, pool::CONNECT_S);
+            members.push(again.about(node).after([&joined]));
+        }
+        members.push(joined);
     }
     members
 }
 
-/// Evaluates `peer`: the node is a member of the pool and connected to all other members. A connection to the driver
+/// Evaluates `peer` and `connected`: the node is a member of the pool and connected to all other members. A connection to the driver
 /// alone is not enough: creating a volume would fail half-way. Members that do not answer are ignored here, because the
 /// volume needs them all anyway.
 pub fn has_joined(cluster: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
