@@ -80,6 +80,6 @@ mod tests {
         let [a, b, c] = ["x\n==> /b <==\ny", "", "\0\n"].map(|it| Some(it.to_owned()));
         assert_eq!(read([14, 0, 2]), [a.clone(), b.clone(), c.clone()]);
         assert_eq!(read([14, 0, 1]), [a.clone(), b, None]);
-        assert_eq!(read([14, 1, 1]), [a, None, c]);
+        assert_eq!(read([14, 1, 2]), [a, None, c]);
     }
 }
