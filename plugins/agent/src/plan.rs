@@ -41,7 +41,12 @@ pub fn plan(cluster: &Cluster<Config>, plan: &mut Plan) -> Result<(), Vec<Proble
     let addon = Addon::with_file(cluster, OBJECTS)?;
     let (leader, nodes) = (addon.leader, settings::nodes(cluster));
     let has_place = settings::disk_directory(cluster).is_some();
-    let facts = cluster.survey(Facts::ask(cluster, addon, has_place));
+    let mut facts = cluster.survey(Facts::ask(cluster, addon, has_place));
+    // A first apply that stops before Kubernetes leaves settings that no application has used.
+    let is_off = |unit: &Option<ServiceFact>| unit.as_ref().is_none_or(|it| !it.enabled);
+    if facts.classes.problem().is_some() && facts.agents.of(leader).is_known_and(is_off) {
+        facts.had = serde_json::Value::Null;
+    }
     let mut refusals = Vec::from_iter(hidden_place(&facts.mounts));
     refusals.extend(lacks_devices(&facts.tools));
     refusals.extend(other_default_class(cluster, &facts));

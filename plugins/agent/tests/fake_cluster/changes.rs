@@ -4,7 +4,7 @@ use crate::common::{CLASSES, VOLUMES, class, volume, with, world};
 use arcus_agent_plugin::Agent;
 use arcus_changes::*;
 use arcus_sdk::contract::inputs::AgentOffer;
-use arcus_sdk::fake::{Fixture, World};
+use arcus_sdk::fake::{Fixture, Lab, World};
 
 const ONE: &str = "10.99.0.101";
 const OTHER: &str = "10.99.0.102";
@@ -76,4 +76,35 @@ fn each_change_is_applied_asks_or_is_refused() {
             delete("/addresses", json!([ONE]), Consent("outage"))
                 .running(|world| world.refuse_resource("v1/services", "it is slow")),
         ]);
+}
+
+#[test]
+fn settings_of_an_agent_that_never_ran_can_change_without_the_api() {
+    let mut before = Lab::<Agent>::new(fixture(r#"{"volumes": true, "load-balancer": true}"#));
+    before.apply();
+    let mut world = before.world().clone();
+    for resource in [CLASSES, VOLUMES, "v1/services"] {
+        world.refuse_resource(resource, "there is no kubeconfig");
+    }
+    let plan = |config: &str, world: &World| {
+        let mut fixture = fixture(config);
+        fixture.world = world.clone();
+        Lab::<Agent>::new(fixture).plan()
+    };
+    let is_quiet = |world: &World| {
+        let warnings = plan(r#"{"volumes": true}"#, world).unwrap().warnings;
+        let moved = r#"{"volumes": true, "shared-directory": "/srv/two"}"#;
+        [
+            warnings
+                .iter()
+                .all(|it| it.code != "agent.addresses-in-use"),
+            plan(moved, world).is_ok(),
+        ]
+    };
+    assert_eq!(is_quiet(&world), [false, false]);
+    for machine in world.machines.values_mut() {
+        let unit = machine.unit("arcus-agent.service");
+        (unit.enabled, unit.active) = (false, false);
+    }
+    assert_eq!(is_quiet(&world), [true, true]);
 }
