@@ -21,7 +21,7 @@ plugins: { storage-hostile: ./hostile.wasm }
 /// Value of the only secret that the plugin may use.
 const SECRET: &str = "Precious-8d1f-4471";
 
-/// An operator with one node.
+/// An operator with one node. Nothing sets its clock, so the first apply needs `--no-preflight`.
 struct Setup {
     operator: Operator,
     world: World,
@@ -53,7 +53,7 @@ impl Setup {
     }
 
     fn apply(&self, code: i32) -> Result<Value> {
-        self.run(&["apply", "--yes", "-o", "json"])?
+        self.run(&["apply", "--yes", "--no-preflight", "-o", "json"])?
             .code(code)?
             .json()
     }
@@ -144,7 +144,7 @@ pub fn echoes(hostile: &Path) -> Result<String> {
 /// The plugin writes a secret to a permitted file, and reads the file.
 pub fn reads_back(hostile: &Path) -> Result<String> {
     let setup = Setup::in_mode(hostile, "read-back")?;
-    let first = setup.run(&["apply", "--yes"])?;
+    let first = setup.run(&["apply", "--yes", "--no-preflight"])?;
     ensure!(
         setup.on_node("cat /srv/hostile/pass")? == SECRET,
         "the file was not written: {}",
@@ -163,7 +163,7 @@ pub fn plans_otherwise(hostile: &Path) -> Result<Vec<String>> {
     // The saved plan no longer matches, so nothing runs.
     setup.run(&["plan", "--out", "saved.json"])?.code(0)?;
     let saved = setup
-        .run(&["apply", "saved.json", "-o", "json"])?
+        .run(&["apply", "saved.json", "--no-preflight", "-o", "json"])?
         .code(2)?
         .json()?;
     ensure!(saved["error"]["code"] == "apply.other-plan", "{saved:#}");
