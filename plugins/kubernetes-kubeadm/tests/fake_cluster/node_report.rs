@@ -43,6 +43,11 @@ fn an_absent_file_means_none() {
 
 #[test]
 fn a_node_without_a_name_server_is_named() {
+    let signs = report("echo nameserver 10.0.0.1 >etc/resolv.conf");
+    assert_eq!(signs, "name-server ./etc/resolv.conf:nameserver 10.0.0.1\n");
+    let lab = installed();
+    set(&mut lab.world(), "w1", "signs", &signs);
+    assert!(faults(&lab).is_empty());
     let signs = report("printf '# nameserver 10.0.0.1\nsearch .\n' >etc/resolv.conf");
     assert_eq!(signs, "name-server ./etc/resolv.conf\n");
 }

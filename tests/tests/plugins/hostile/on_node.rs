@@ -195,7 +195,7 @@ pub fn adds_a_step(hostile: &Path) -> Result<String> {
     let trouble = error(&printed, "plan.outside")?;
     ensure!(trouble["step"] == "unannounced:one", "{trouble:#}");
     ensure!(
-        setup.on_node("ls /srv/hostile")?.trim() == "file",
+        setup.on_node("ls /srv/hostile")? == "file\n",
         "{}",
         setup.on_node("ls /srv/hostile")?
     );
