@@ -4,7 +4,7 @@ use crate::config::Config;
 use crate::steps::addons::{coredns, metrics, system_pods};
 use crate::steps::components::{change_endpoint, component_repair, failover, hardening, settings};
 use crate::steps::keys::{authorities, certificates, late_encryption, serving};
-use crate::steps::machine::{containerd, kernel, node_name, programs, repository};
+use crate::steps::machine::{containerd, images, kernel, node_name, programs, repository};
 use crate::steps::nodes::{
     cordon, init, invitation, join, kubelet, labels_and_volumes, marks, rejoin, reset, taints,
     upgrade,
@@ -68,7 +68,7 @@ pub fn all() -> Goals<Config> {
         .on("token", invitation::has_token)
         .on("certificates", invitation::has_certificates)
         .on("revoke", invitation::is_revoked)
-        .on("pull", join::has_pulled)
+        .on("pull", images::has_pulled)
         .on("join", join::has_joined)
         .on("ready", kubelet::is_ready)
         .on("register", kubelet::is_registered)

@@ -56,6 +56,10 @@ fn each_node_is_upgraded_after_the_one_before() {
     assert_eq!(ours, wanted);
     let place = |id: &str| performed.iter().position(|own| *own == id);
     assert!(place("snapshot:k1").is_some() && place("snapshot:k1") < place("kubeadm:k1"));
+    let pulled = Vec::from_iter(performed.iter().filter(|id| id.starts_with("pull:")));
+    assert_eq!(pulled, [&"pull:k2@1.34.3", &"pull:k3@1.34.3"]);
+    assert!(place("pull:k3@1.34.3") < place("uncordon:k1"));
+    assert!(place("pull:k3@1.34.3") < place("forget-pull:k3"));
     let world = lab.world();
     for (name, ..) in NODES {
         assert_eq!(world.at(name).memory["kubelet"], "1.34.3");

@@ -6,6 +6,7 @@ use crate::facts::state::{Standing, State};
 use crate::facts::{answers, api_objects, etcd};
 use crate::steps::components::change_endpoint::Change;
 use crate::steps::keys::{encryption, serving};
+use crate::steps::machine::images;
 use crate::steps::nodes::marks::{self, Marks};
 use crate::steps::nodes::{invitation, rejoin};
 use crate::steps::shared::{Prepared, kubeadm_config, membership};
@@ -66,10 +67,8 @@ pub fn plan<'a>(
     };
     let (invited, mut joined) = (gate.clone(), BTreeMap::new());
     for (node, standing) in &planes {
-        if !cluster.config.image_bundle {
-            let settings = kubeadm_config::images(cluster, version, state.endpoint, node);
-            download_images(node, settings, &prepared[&node.name], plan);
-        }
+        let own = &prepared[&node.name];
+        images::download(cluster, state, node, version, version, own, plan);
         let last = join(node, standing, &gate, plan);
         let member = membership::wait(state.leader, node, MEMBER_S, plan).after([&last]);
         if *standing != Standing::Unknown {
@@ -91,44 +90,6 @@ pub fn plan<'a>(
     let settled = objects::settled(state.returning(cluster));
     invitation::revoke(state, &joined, created, &settled, plan);
     joined
-}
-
-/// Downloads the images of a control plane while it waits for its turn. Nothing depends on this step, and it may fail:
-/// `kubeadm join` downloads what is missing, and an offline machine can have the images already.
-fn download_images(node: &Node, settings: Vec<Piece>, prepared: &[Planned], plan: &mut Plan) {
-    let written = plan
-        .file(
-            "configure-pull",
-            node,
-            file(paths::DOWNLOAD).content(settings).mode(0o600),
-        )
-        .title("write the settings for the download of images")
-        .after(prepared);
-    let argv = [
-        "timeout",
-        "60",
-        "kubeadm",
-        "config",
-        "images",
-        "pull",
-        "--config",
-        paths::DOWNLOAD,
-    ];
-    let job = answers::job("pull", node).on(node);
-    plan.job("pull", node, argv)
-        .ignore_exit_status()
-        .until([job], "the download has ended", 10)
-        .title("download the images of Kubernetes")
-        .timeout_s(120)
-        .after([&written]);
-}
-
-/// Evaluates `pull`.
-pub fn has_pulled(_: &Cluster<Config>, case: &Case<'_>) -> GoalResult {
-    match case.job()? {
-        Some(job) if !job.running => met(),
-        _ => unmet("the images are not downloaded yet"),
-    }
 }
 
 fn join(

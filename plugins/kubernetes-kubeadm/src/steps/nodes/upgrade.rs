@@ -6,7 +6,7 @@ use crate::config::{Config, layout};
 use crate::facts::api_objects;
 use crate::facts::installed::{self, Installed};
 use crate::facts::state::State;
-use crate::steps::machine::programs;
+use crate::steps::machine::{images, programs};
 use crate::steps::nodes::cordon;
 use crate::steps::nodes::upgrade_scope::{self, Upgrade};
 use crate::steps::shared::{Prepared, kubeadm_config, membership, snapshot};
@@ -35,6 +35,12 @@ pub fn plan(
 ) -> Vec<Planned> {
     let mut last = Vec::new();
     let mut before = vec![plan.join("before-upgrade", state.leader, prepared.values().flatten())];
+    if let (Some(first), Known(old)) = (upgrade.first, &state.installed) {
+        let waits = |it: &&&Node| it.name != first.name && layout::is_control_plane(it);
+        for node in upgrade.nodes.iter().filter(waits) {
+            images::download(cluster, state, node, old.version, version, &before, plan);
+        }
+    }
     if upgrade.first.is_some() {
         before.push(snapshot::save(state, snapshot::FRESH, &before, plan));
     }

@@ -102,12 +102,11 @@ fn write_note(
         return Ok(None);
     }
     let note = match scope.moves {
-        true => file(format!("{}/moves", paths::REBUILD)).content(kubeadm_config::images(
-            cluster,
-            releases::version(cluster, state)?,
-            state.endpoint,
-            node,
-        )),
+        true => {
+            let version = releases::version(cluster, state)?;
+            let settings = kubeadm_config::images(cluster, version, version, state.endpoint, node);
+            file(format!("{}/moves", paths::REBUILD)).content(settings)
+        }
         false => file(format!("{}/stays", paths::REBUILD)).content("The addresses stay.\n"),
     };
     let folder = plan.directory("rebuild-folder", node, paths::REBUILD, 0o700);

@@ -65,17 +65,17 @@ pub fn init(
     pieces(&documents)
 }
 
-/// For `kubeadm config images pull`.
+/// For `kubeadm config images pull`, in the format of the version `kubeadm`.
 pub fn images(
     cluster: &Cluster<Config>,
-    version: Version,
+    kubeadm: Version,
+    wanted: Version,
     endpoint: Endpoint<'_>,
     node: &Node,
 ) -> Vec<Piece> {
-    pieces(&[
-        init_configuration(cluster, version, node, &[]),
-        cluster_configuration(cluster, version, endpoint),
-    ])
+    let mut settings = cluster_configuration(cluster, kubeadm, endpoint);
+    settings["kubernetesVersion"] = format!("v{wanted}").into();
+    pieces(&[init_configuration(cluster, kubeadm, node, &[]), settings])
 }
 
 /// For the phases of `kubeadm init` that let new nodes join: the token, and the certificates for control planes.
@@ -238,9 +238,12 @@ fn cluster_configuration(
     let key = config
         .wants_key()
         .then(|| (ENCRYPTION.into(), paths::KEY.into()));
+    let ((name, period), given) = (arguments::END_WATCHES, config.api_arguments());
+    let watches = (version.can_end_watches() && !given.contains_key(name))
+        .then(|| (name.into(), period.into()));
     server.insert(
         "extraArgs".into(),
-        arguments(version, key.into_iter().chain(config.api_arguments())),
+        arguments(version, key.into_iter().chain(watches).chain(given)),
     );
     let audit = arguments::audit_volumes()
         .into_iter()
