@@ -19,7 +19,9 @@ use super::measure::{Cost, Meter};
 use super::report::median;
 
 const LAST_RELEASE: u8 = 6;
-const DAILY: [&str; 5] = ["status --health", "status", "plan", "verify", APPLY];
+const DAILY: [&str; 5] = [HEALTH, "status", "plan", "verify", APPLY];
+/// With the default limit, a slow run would fail instead of being measured.
+const HEALTH: &str = "status --health --timeout 60";
 /// [`Cluster::settle`] verifies, outside of the measurement.
 const APPLY: &str = "apply --yes --no-verify";
 const PODS: usize = 1000;
