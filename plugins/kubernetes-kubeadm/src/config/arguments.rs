@@ -18,9 +18,6 @@ pub const CONNECTION: [&str; 2] = [
     "HTTP2_PING_TIMEOUT_SECONDS=5",
 ];
 
-/// Without it, an API server that stops waits for its watches until it is killed after 30 s. Only a new cluster gets it.
-pub const END_WATCHES: (&str, &str) = ("shutdown-watch-termination-grace-period", "2s");
-
 pub const AUDIT_POLICY: &str = "/var/lib/arcus-kubernetes/audit-policy.yaml";
 const AUDIT_LOGS: &str = "/var/log/kubernetes/audit";
 /// The argument that all three programs of a control plane get.

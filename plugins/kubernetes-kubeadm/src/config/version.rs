@@ -122,11 +122,6 @@ impl Version {
     pub fn needs_crictl_and_conntrack(self) -> bool {
         self.minor < NO_CRICTL
     }
-
-    /// Whether the API server knows [`super::arguments::END_WATCHES`].
-    pub fn can_end_watches(self) -> bool {
-        self.minor >= 27
-    }
 }
 
 impl fmt::Display for Version {

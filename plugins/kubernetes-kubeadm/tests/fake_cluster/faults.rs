@@ -9,7 +9,6 @@ use arcus_sdk::fake::{Lab, World};
 /// Output of `kubeadm upgrade diff`.
 const EDITED_BY_HAND: &str = "--- /etc/kubernetes/manifests/kube-apiserver.yaml\n+++ new manifest\n\
     -    - --encryption-provider-config=/e\n-    - --v=1\n+    - --v=1\n\
-    -    - --shutdown-watch-termination-grace-period=2s\n\
     --- /etc/kubernetes/manifests/kube-scheduler.yaml\n+++ new manifest\n-    - --x=1\n";
 
 #[test]

@@ -238,12 +238,9 @@ fn cluster_configuration(
     let key = config
         .wants_key()
         .then(|| (ENCRYPTION.into(), paths::KEY.into()));
-    let ((name, period), given) = (arguments::END_WATCHES, config.api_arguments());
-    let watches = (version.can_end_watches() && !given.contains_key(name))
-        .then(|| (name.into(), period.into()));
     server.insert(
         "extraArgs".into(),
-        arguments(version, key.into_iter().chain(watches).chain(given)),
+        arguments(version, key.into_iter().chain(config.api_arguments())),
     );
     let audit = arguments::audit_volumes()
         .into_iter()

@@ -1,6 +1,6 @@
 //! Finds what would stop an apply half-way, or lose something, before the first change.
 
-use crate::config::{Config, arguments, layout, paths};
+use crate::config::{Config, layout, paths};
 use crate::facts::parts::{PARTS, Parts};
 use crate::facts::state::{Standing, State};
 use crate::facts::{applied, etcd};
@@ -168,8 +168,6 @@ pub fn manual_edits(
             let unknown = format!("unknown flag: --{name}");
             cluster.config.api_arguments().contains_key(name)
                 || argument.ends_with(paths::READING_KEY)
-                // A restore creates a new cluster, and then brings back settings without it.
-                || argument.split_once('=') == Some(arguments::END_WATCHES)
                 || !had["api-server"][name].is_null()
                 || (cluster.config.programs().iter())
                     .any(|(it, own)| own.contains_key(name) || !had[it.key][name].is_null())
